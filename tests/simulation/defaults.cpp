@@ -258,8 +258,8 @@ public:
             subscribe(queue, {Protocol::queue, queue, {}});
             REQUIRE(site_.apply(AddSchedule{queue, queue, "run", 86'400}));
         }
-        REQUIRE(site_.apply(CreateTopic{"news", defaults_.topic}));
-        REQUIRE(site_.apply(Subscribe{.topic = "news",
+        REQUIRE(site_.apply(CreateTopic{"press", defaults_.topic}));
+        REQUIRE(site_.apply(Subscribe{.topic = "press",
                                       .name = "tagged",
                                       .tags = {"wanted"},
                                       .attributes = defaults_.subscription}));
@@ -363,24 +363,24 @@ private:
         if (wants()) send_job();
         if (wants()) publish();
         if (wants()) run_schedules();
-        if (wants()) publish_news(wants() ? "wanted" : "mistyped", wants());
+        if (wants()) publish_release(wants() ? "wanted" : "mistyped", wants());
     }
 
     /// A watcher sees every message. Half of them unsubscribe, and the others let that expire.
-    void publish_news(std::string_view tag, bool is_watched) {
+    void publish_release(std::string_view tag, bool is_watched) {
         const auto watcher = std::string(watcher_prefix) + std::to_string(day_);
         if (is_watched)
-            REQUIRE(site_.apply(Subscribe{.topic = "news", .name = watcher, .lifetime = 60}));
-        const auto body = body_of("news");
-        Publish news{"news", {}, {}, {body}};
-        news.properties.tags = {tag};
-        if (site_.apply(news))
-            owe("news", "tagged");
+            REQUIRE(site_.apply(Subscribe{.topic = "press", .name = watcher, .lifetime = 60}));
+        const auto body = body_of("press");
+        Publish release{"press", {}, {}, {body}};
+        release.properties.tags = {tag};
+        if (site_.apply(release))
+            owe("press", "tagged");
         else if (is_watched)
             note("refused although watched");
         if (!is_watched) return;
-        REQUIRE(consume("news." + watcher, Kind::subscription) == 1);
-        if (day_ % 2 == 0) REQUIRE(site_.apply(Unsubscribe{"news", watcher}));
+        REQUIRE(consume("press." + watcher, Kind::subscription) == 1);
+        if (day_ % 2 == 0) REQUIRE(site_.apply(Unsubscribe{"press", watcher}));
     }
 
     void send_job() {
@@ -443,7 +443,7 @@ private:
         if (!has(Trouble::subscriber_away) && consume("shop.pulled", Kind::subscription) == 0 &&
             has(Trouble::subscription_paused))
             note("subscription paused");
-        consume("news.tagged", Kind::subscription);
+        consume("press.tagged", Kind::subscription);
         run_jobs();
         if (!has(Trouble::results_uncollected)) collect_results();
     }

@@ -1,6 +1,7 @@
 // support/remedy.h: follows the advice of `cmq doctor`, as a person at a shell would.
 #pragma once
 
+#include <source_location>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,7 +17,10 @@ struct OnCall {
 
     ProcessOptions options{};
 
-    Outcome shell(const std::string& script) const { return Command(options).shell(script); }
+    Outcome shell(const std::string& script,
+                  std::source_location place = std::source_location::current()) const {
+        return Command(options).shell(script, place);
+    }
 
     /// Returns a field of the first finding of that kind; empty: there is none.
     std::string finding(const std::string& kind, const std::string& field = "remedy") const {

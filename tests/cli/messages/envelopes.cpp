@@ -30,9 +30,10 @@ struct Payments {
         REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
         return outcome;
     }
-    Outcome expect(Words words, const std::string& queue = "wrapped") const {
+    Outcome expect(Words words, const std::string& queue = "wrapped",
+                   std::source_location place = std::source_location::current()) const {
         words.insert(words.begin(), {"expect", queue, "--within", "20ms"});
-        return own.cmq(words);
+        return own.cmq(words, {}, place);
     }
     bool is_met_silently(const Words& words, const std::string& queue = "wrapped") const {
         const auto outcome = expect(words, queue);

@@ -86,8 +86,9 @@ TEST_SUITE("cli") {
         CHECK(alone.status == exit_unmet);
         CHECK_MESSAGE(has(alone.err, "by 0s of 1h\n     waiting: billing: 1 "), alone.err);
 
-        own.cmq({"receive", "billing", "--", "false"});
-        const auto early = own.cmq({"expect", "failed", "--advance", "9m", "--within", "0s"});
+        own.cmq({"receive", "billing", "--", "false"}).with_status({1});
+        const auto early =
+            own.cmq({"expect", "failed", "--advance", "9m", "--within", "0s"}).with_status({11});
         CHECK_MESSAGE(has(early.err, "billing: 1 retry in 10m; the clock is frozen"), early.err);
 
         // The temporary subscription must survive the steps.
@@ -187,7 +188,7 @@ TEST_SUITE("cli") {
         const auto met = watch({"--topic", "news", "--tag", "sport", "--count", "2"});
         CHECK(list().starts_with("live-"));
         for (const auto* tag : {"sport", "money", "sport"})
-            (void)broker().cmq({"publish", "news", "goal", "--tag", tag});
+            broker().cmq({"publish", "news", "goal", "--tag", tag}).with_status({0, 3});
         const auto outcome = met->finish();
         CHECK_MESSAGE(outcome.status == 0, outcome.err);
         CHECK(outcome.out == "ok: 2 messages of topic \"news\" with sport\n");
@@ -402,7 +403,7 @@ TEST_SUITE("cli") {
         REQUIRE(broker().cmq({"send", "counted", "--lines"}, "b1\na1\na2\n").status == 0);
         const auto found = [](std::vector<std::string> words) {
             words.insert(words.begin(), {"expect", "counted", "--within", "0s"});
-            return broker().cmq(words).err;
+            return broker().cmq(words).with_status({11}).err;
         };
         const auto extra = found({"--no-extra", "--count", "2", "--match", "~ a"});
         CHECK_MESSAGE(has(extra, "found 2 messages, and 1 that did not match"), extra);

@@ -121,12 +121,14 @@ TEST_SUITE("cli") {
               "\n watcher of news 1 3 "})
             CHECK_MESSAGE(has(output, text), text, " in\n", output);
         CHECK_FALSE(has(output, "live-"));
-        const auto narrow = run(
-            test.program("set -- $(cmq key create narrow --allow peek:out --allow inspect:news "
-                         "-o 'template={secret_id} {secret_key}'); "
-                         "unset CMQ_SECRET_KEY_FILE; export CMQ_SECRET_ID=$1 CMQ_SECRET_KEY=$2; "
-                         "cmq expect out --within 0s"),
-            test.broker.options());
+        const auto narrow =
+            run(test.program(
+                    "set -- $(cmq key create narrow --allow peek:out --allow inspect:news "
+                    "-o 'template={secret_id} {secret_key}'); "
+                    "unset CMQ_SECRET_KEY_FILE; export CMQ_SECRET_ID=$1 CMQ_SECRET_KEY=$2; "
+                    "cmq expect out --within 0s"),
+                test.broker.options())
+                .with_status({11});
         CHECK_MESSAGE(has(narrow.err, "did not match tag a\n"), narrow.err);
         CHECK_FALSE(has(narrow.err, "tag c"));
     }

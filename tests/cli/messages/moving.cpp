@@ -124,7 +124,7 @@ TEST_SUITE("cli") {
         good(broker, {"queue", "create", "slow", "--delay", "1m", "--results", "on"});
         good(broker, {"queue", "create", "work", "--dead-letter", "dead", "--max-receives", "1"});
         good(broker, {"send", "work", "fails"});
-        broker.cmq({"receive", "work", "--count", "1", "--", "false"});
+        broker.cmq({"receive", "work", "--count", "1", "--", "false"}).with_status({1});
         good(broker, {"receive", "dead", "--no-ack", "--wait", "20s"});
         good(broker, {"send", "dead", "--transaction", "open"});
         good(broker, {"queue", "pause", "dead"});
@@ -161,8 +161,9 @@ TEST_SUITE("cli") {
         CHECK(broker.cmq({"queue", "drain", "a", "a"}).status == 2);
         CHECK(broker.cmq({"queue", "drain", "a"}).status == 2);
         CHECK(broker.cmq({"queue", "copy", "a"}).status == 2);
-        CHECK(broker.cmq({"queue", "copy", "a", "nowhere"}).err.find("cmq queue create nowhere") !=
-              std::string::npos);
+        CHECK(broker.cmq({"queue", "copy", "a", "nowhere"})
+                  .with_status({3})
+                  .err.find("cmq queue create nowhere") != std::string::npos);
     }
 
     TEST_CASE("a drain with --count moves only the first messages, also to another broker") {
@@ -200,7 +201,7 @@ TEST_SUITE("cli") {
         };
         for (const auto& words : {Words{}, Words{"--match", "~ ."}}) {
             good(broker, {"send", "q", "failed"});
-            broker.cmq({"receive", "q", "--", "false"});
+            broker.cmq({"receive", "q", "--", "false"}).with_status({1});
             CHECK(redrive({"--dry-run"}) == "1 2\n");
             CHECK(redrive(words) == "1 2\n");
             CHECK(good(broker, {"receive", "q", "--drain"}).out == "failed\n");
@@ -322,8 +323,10 @@ TEST_SUITE("cli") {
 
         // The batch does not fit, so the messages go one by one.
         good(two.other, {"queue", "create", "small", "--max-messages", "3"});
-        const auto copied = two.here.cmq(
-            {"queue", "copy", "orders", "small", "--to-context", "other", "-o", "json"});
+        const auto copied =
+            two.here
+                .cmq({"queue", "copy", "orders", "small", "--to-context", "other", "-o", "json"})
+                .with_status({10});
         const auto result = Json::parse(copied.out);
         CHECK(result["copied"] == 3);
         CHECK(result["next"].get<std::string>().starts_with("3."));

@@ -91,8 +91,10 @@ TEST_SUITE("cli") {
             words.insert(words.end(), more.begin(), more.end());
             CHECK(good(words).out == "0 1\n");
         }
-        CHECK(broker().cmq({"queue", "drain", "lost", "nowhere"}).err.find("\"nowhere\"") !=
-              std::string::npos);
+        CHECK(broker()
+                  .cmq({"queue", "drain", "lost", "nowhere"})
+                  .with_status({3})
+                  .err.find("\"nowhere\"") != std::string::npos);
     }
 
     TEST_CASE("what was received, or is due already, is not taken back") {

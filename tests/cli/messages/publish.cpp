@@ -81,7 +81,7 @@ TEST_SUITE("cli") {
         good({"topic", "create", "routes", "--by-routing-key"});
         good({"subscribe", "routes", "all"});
         good({"queue", "create", "jobs"});
-        const auto keyless = broker().cmq({"publish", "routes", "x"});
+        const auto keyless = broker().cmq({"publish", "routes", "x"}).with_status({2});
         CHECK_MESSAGE(keyless.err.find("give --routing-key") != std::string::npos, keyless.err);
         const auto queue = broker().cmq({"publish", "jobs", "x"});
         CHECK(queue.status == 3);

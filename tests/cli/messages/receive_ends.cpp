@@ -102,7 +102,7 @@ TEST_SUITE("cli") {
         own.out({"queue", "create", "later", "--retry-delay=1h"});
         const auto said = [&](const std::string& queue) {
             own.out({"send", queue, "x"});
-            return own.cmq({"receive", queue, "--", "false"}).err;
+            return own.cmq({"receive", queue, "--", "false"}).with_status({1}).err;
         };
         CHECK(has(said("now"), "ready again after this command"));
         CHECK(has(said("later"), "released after this command"));
@@ -201,7 +201,8 @@ TEST_SUITE("cli") {
             own.cmq({"receive", "q", "--", "sh", "-c",
                      R"("$0" results q t --cancel; kill $PPID; false)", cmq_binary()});
         CHECK(stopped.status == 130);
-        CHECK(own.cmq({"results", "q", "t", "--timeout=1m", "-o", "template={outcome}"}).out ==
-              "cancelled\n");
+        CHECK(own.cmq({"results", "q", "t", "--timeout=1m", "-o", "template={outcome}"})
+                  .with_status({1})
+                  .out == "cancelled\n");
     }
 }

@@ -32,8 +32,9 @@ struct Tasks {
         options.insert(options.end(), program.begin(), program.end());
         return options;
     }
-    Outcome exec(const Words& options, const Words& program) const {
-        return broker().cmq(words(options, program));
+    Outcome exec(const Words& options, const Words& program,
+                 std::source_location place = std::source_location::current()) const {
+        return broker().cmq(words(options, program), {}, place);
     }
     /// "ready in-flight"
     std::string left() const {
@@ -290,8 +291,10 @@ TEST_SUITE("cli") {
             words.insert(words.begin(), {"receive", tasks.name});
             CHECK(broker().cmq(words).status == 2);
         }
-        CHECK(broker().cmq({"receive", tasks.name, "--", "sleep 1"}).err.find("after --") !=
-              std::string::npos);
+        CHECK(broker()
+                  .cmq({"receive", tasks.name, "--", "sleep 1"})
+                  .with_status({2})
+                  .err.find("after --") != std::string::npos);
         CHECK(broker().cmq({"receive", tasks.name, "-o", "template={receives}"}).out == "1\n");
     }
 

@@ -115,9 +115,10 @@ struct ReplacingWorker {
     std::string send(const std::string& lines) const {
         return good(broker.cmq({"send", "q", "--lines"}, lines)).out;
     }
-    Outcome receive(const std::string& words) const {
+    Outcome receive(const std::string& words,
+                    std::source_location place = std::source_location::current()) const {
         return run({tool("sh"), "-c", "exec \"$0\" receive q " + words, cmq_binary()},
-                   broker.options());
+                   broker.options(), {}, place);
     }
 };
 

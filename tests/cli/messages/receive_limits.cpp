@@ -73,7 +73,7 @@ struct Steered : Broker {
         return out({"top", "--count", "1", "--interval", "100ms", "-o", "table"});
     }
     std::string take(const std::string& name) const {
-        return cmq({"receive", name, "--count", "9"}).out;
+        return cmq({"receive", name, "--count", "9"}).with_status({0, 4}).out;
     }
 };
 
@@ -108,11 +108,12 @@ TEST_SUITE("cli") {
         site.kill();
         site.restart();
         CHECK(site.cmq({"receive", "q"}).status == 4);
-        CHECK(has(site.cmq({"receive", "q", "--drain"}).err, "the queue is paused"));
+        CHECK(
+            has(site.cmq({"receive", "q", "--drain"}).with_status({4}).err, "the queue is paused"));
         CHECK(site.show("q", "{paused} {resumes_in} {ready}") == "true - 2\n");
         CHECK(has(site.out({"queue", "list", "-o", "table"}), "paused"));
         CHECK(has(site.top(), "paused"));
-        CHECK(has(site.cmq({"doctor", "--idle", "0s"}).out, "cmq queue resume q"));
+        CHECK(has(site.cmq({"doctor", "--idle", "0s"}).with_status({1}).out, "cmq queue resume q"));
         auto waiting = site.start_cmq({"receive", "q", "--wait", "10m"});
         site.out({"queue", "resume", "q"});
         CHECK(good(waiting->finish()).out == "1\n");
@@ -182,7 +183,7 @@ TEST_SUITE("cli") {
         }
         for (const auto* seed :
              {"queues: {a: {}, b: {burst: 2}}", "topics: {u: {subscriptions: {s: {burst: 2}}}}"}) {
-            const auto refused = site.cmq({"apply", "-"}, seed);
+            const auto refused = site.cmq({"apply", "-"}, seed).with_status({2});
             CHECK_MESSAGE(has(refused.err, "burst needs rate"), refused.err);
             CHECK(refused.out.empty());
         }

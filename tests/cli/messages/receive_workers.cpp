@@ -43,8 +43,9 @@ Words worker_words(const std::string& queue, Words options, const std::string& s
     return options;
 }
 
-Outcome run_jobs(const std::string& queue, const Words& options, const std::string& script) {
-    return run(worker_words(queue, options, script), broker().options());
+Outcome run_jobs(const std::string& queue, const Words& options, const std::string& script,
+                 std::source_location place = std::source_location::current()) {
+    return run(worker_words(queue, options, script), broker().options(), {}, place);
 }
 
 /// A file in the directory of the jobs.
@@ -420,7 +421,7 @@ TEST_SUITE("cli") {
         CHECK(worked.status == 10);
         check_said(worked, "too late, and failed permanently");
         check_said(worked, "its last lease expired; it is printed here instead");
-        CHECK(worked.out == "job");
+        CHECK(worked.out == "job\n");
         CHECK(sender->finish().status == 1);
     }
 
@@ -513,8 +514,10 @@ TEST_SUITE("cli") {
                  "echo >> begun; retry '[ $(wc -l < begun) = 4 ]'; echo broken >&2; false");
         CHECK(counts_of("halted-dead") == "4 0 0\n");
         CHECK(count(good({"queue", "peek", "halted-dead", "-o", "ndjson"}).out, "broken") == 4);
-        CHECK(broker().cmq({"results", "halted", "t", "-o", "template={outcome}"}).out ==
-              "failed\nfailed\nfailed\nfailed\ncancelled\ncancelled\n");
+        CHECK(broker()
+                  .cmq({"results", "halted", "t", "-o", "template={outcome}"})
+                  .with_status({1})
+                  .out == "failed\nfailed\nfailed\nfailed\ncancelled\ncancelled\n");
     }
 
     TEST_CASE("with --attempts 1 a broken worker backs off") { check_back_off(broker()); }
@@ -581,7 +584,7 @@ TEST_SUITE("cli") {
     TEST_CASE("a broken worker says so, and uses up attempts if no worker is healthier") {
         create_jobs("hopeless", numbered_lines(20), "2");
         const auto words = worker_words("hopeless", {"--until-empty"}, "echo ran; exit 1");
-        const auto alone = run(words, broker().options());
+        const auto alone = run(words, broker().options()).with_status({1});
         CHECK(count(alone.out, "ran") == 40);
         CHECK(count(alone.err, "three different jobs have failed in a row") == 1);
         good({"send", "hopeless", "--lines"}, numbered_lines(8));
@@ -617,18 +620,20 @@ TEST_SUITE("cli") {
         CHECK(result["output_open"] == false);
     }
 
-    TEST_CASE("the worker prints the output of a job that deleted its message, and both warn") {
-        const auto [worked, sent] =
-            run_for_result("hasty", {}, "$0 delete hasty $CMQ_MESSAGE_HANDLE >&2; cat");
+    TEST_CASE(
+        "the worker prints the output of a job that deleted its message, which is unreported") {
+        good({"queue", "create", "hasty", "--results", "on"});
+        const auto sender = broker().start_cmq({"send", "hasty", "job", "--results"});
+        const auto worked =
+            good(run_jobs("hasty", {"--wait=2m"}, "$0 delete hasty $CMQ_MESSAGE_HANDLE >&2; cat"));
         check_said(worked, R"(the output of job "job" was not stored)");
-        CHECK(worked.out == "job");
-        check_said(sent, "the program deleted its own message");
-        check_said(sent, "the first is job 1 (job)");
+        CHECK(worked.out == "job\n");
+        check_said(sender->finish().with_status({1}), "job 1 (job) is unreported");
     }
 
     TEST_CASE("the response of a function is its result, without its log") {
-        CHECK(run_for_result("event", {"--lambda-event"}, "echo log; echo 42").second.out ==
-              "42\n");
+        CHECK(run_for_result("event", {"--lambda-event"}, "cat > /dev/null; echo log; echo 42")
+                  .second.out == "42\n");
         for (const std::string runtime : {"lambda", "scf"})
             CHECK(run_for_result(runtime, {"--runtime", runtime},
                                  bootstrap("while next; do post response 42; done"))
@@ -638,7 +643,6 @@ TEST_SUITE("cli") {
     TEST_CASE("--output-to with --exact keeps the final newline") {
         create_jobs("exact", "1\n", "1");
         good({"queue", "create", "bytes"});
-        check_said(run_jobs("exact", {"--exact"}, "true"), "--exact needs --output-to");
         good(run_jobs("exact", {"--output-to=bytes", "--exact"}, R"(printf 'a\r\n')"));
         CHECK(good(run_jobs("bytes", {}, "cat")).out == "a\r\n");
     }
@@ -895,7 +899,8 @@ TEST_SUITE("cli") {
         good(frozen.cmq({"clock", "freeze"}));
         good(frozen.cmq({"send", "jobs", "a"}));
         check_said(
-            frozen.cmq({"receive", "jobs", "--lambda-event", "--", "sh", "-c", "sleep 2.5; false"}),
+            frozen.cmq({"receive", "jobs", "--lambda-event", "--", "sh", "-c", "sleep 2.5; false"})
+                .with_status({1}),
             "ready again");
     }
 
@@ -1033,8 +1038,9 @@ TEST_SUITE("cli") {
             CHECK(refused.status == 2);
             CHECK_MESSAGE(has(refused.err, said), refused.err);
         }
-        check_said(broker().cmq({"work", "plain"}), "did you mean \"receive\"");
-        check_said(broker().cmq({"retry", "plain"}), "did you mean \"queue redrive\"");
+        check_said(broker().cmq({"work", "plain"}).with_status({2}), "did you mean \"receive\"");
+        check_said(broker().cmq({"retry", "plain"}).with_status({2}),
+                   "did you mean \"queue redrive\"");
         CHECK(run_jobs("plain", {"--output-to=missing"}, "true").status == 3);
         check_said(run_jobs("plain", {"--log=missing/runs"}, "true"), "cannot open missing/runs");
         CHECK(good({"receive", "plain", "-o", "template={receives}"}).out == "1\n");

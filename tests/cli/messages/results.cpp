@@ -38,8 +38,9 @@ std::unique_ptr<Process> start_sender(const std::string& queue, const std::strin
 }
 
 /// Runs each body as a script.
-Outcome work(const std::string& queue, const Broker& on = broker()) {
-    return on.cmq({"receive", queue, "--until-empty", "--parallel", "3", "--", "sh"});
+Outcome work(const std::string& queue, const Broker& on = broker(),
+             std::source_location place = std::source_location::current()) {
+    return on.cmq({"receive", queue, "--until-empty", "--parallel", "3", "--", "sh"}, {}, place);
 }
 
 /// Returns its ticket.
@@ -82,11 +83,12 @@ TEST_SUITE("cli") {
         CHECK(good(sender->finish()).out == std::string(" \xff\0+\n", 5));
     }
 
-    TEST_CASE("a consumer that knows nothing of results yields success, over several pages") {
+    TEST_CASE("a consumer that runs no program leaves its jobs unreported, over several pages") {
         create("many");
-        const auto sender = start_sender("many", numbered_lines(600), {"-o", "template={job}"});
+        const auto sender =
+            start_sender("many", numbered_lines(600), {"-o", "template={job} {outcome}"});
         good({"receive", "many", "--drain"});
-        CHECK(good(sender->finish()).out == numbered_lines(600));
+        CHECK(count(sender->finish().with_status({1}).out, " unreported\n") == 600);
     }
 
     TEST_CASE("a job fails for good after its attempts, and cut output fails the sender") {
@@ -151,7 +153,7 @@ TEST_SUITE("cli") {
         CHECK(broker().cmq({"send", "plain", "x", "--results", "--transaction"}).status == 2);
         const auto worker = broker().start_cmq({"receive", "plain", "--follow", "--", "cat"});
         const std::string line = "{\"body\":\"x\",\"dedup_id\":\"once\"}\n";
-        CHECK(good({"send", "plain", "--ndjson", "--results"}, line + line).out == "x");
+        CHECK(good({"send", "plain", "--ndjson", "--results"}, line + line).out == "x\n");
         CHECK(broker().cmq({"send", "plain", "x", "--results", "--dedup-id=once"}).status == 7);
     }
 
@@ -160,7 +162,7 @@ TEST_SUITE("cli") {
         good(own.cmq({"queue", "create", "slow", "--results", "on", "--retention", "4d"}));
         const auto sender =
             start_sender("slow", "echo 1; exit 1\nseq 999\n", {"--attempts=1"}, own);
-        own.cmq({"receive", "slow", "--", "sh"});
+        own.cmq({"receive", "slow", "--", "sh"}).with_status({1});
         CHECK(sender->read_line() == "1");
         const auto ticket = interrupt(*sender);
         good(own.cmq({"clock", "advance", "3d"}));
@@ -255,16 +257,15 @@ TEST_SUITE("cli") {
         CHECK(good({"send", "kept", "--lines", "--results", "--ticket=t", "--detach"}, all)
                   .out.empty());
         const Words list{"results", "kept", "-o", "template={ticket} {done} {failed} {waiting}"};
-        good({"receive", "kept"});
+        good({"receive", "kept", "--", "true"});
         CHECK(good(list).out == "t 1 0 599\n");
         CHECK(good({"results", "kept", "t", "--cancel"}).out == "cancelled 599 jobs\n");
         CHECK(good(list).out == "t 1 599 0\n");
         good({"results", "kept", "t", "--retry", "--detach"});
         CHECK(good({"receive", "kept", "--drain"}).out == all.substr(2));
-        CHECK(good({"results", "kept", "t", "-o", "template={input}"}).out == all);
-        const auto report = good({"results", "kept", "t", "--unordered", "-o", "template={job}"});
-        CHECK(report.out == all);
-        CHECK(has(report.err, "600 jobs. Either the consumer ran no program"));
+        CHECK(failing({"results", "kept", "t", "-o", "template={input}"}, 10, "--rerun") == all);
+        CHECK(failing({"results", "kept", "t", "--unordered", "-o", "template={job}"}, 10,
+                      "599 of 600") == all);
     }
 
     TEST_CASE("--unordered and --halt do not wait for an earlier job") {
@@ -276,14 +277,14 @@ TEST_SUITE("cli") {
             const auto held =
                 good({"receive", "halting", "--no-ack", "-o", "template={handle}"}).out;
             for (const auto* line : {"2 failed", "3 failed"}) {
-                broker().cmq({"receive", "halting", "--", "sh"});
+                broker().cmq({"receive", "halting", "--", "sh"}).with_status({1});
                 CHECK(sender->read_line() == line);
             }
             CHECK(sender->read_line() == "4 cancelled");
             good({"delete", "halting", held.substr(0, held.size() - 1)});
             const auto ended = sender->finish();
-            CHECK(ended.out == "1 succeeded\n");
-            CHECK(ended.status == 10);
+            CHECK(ended.out == "1 unreported\n");
+            CHECK(ended.status == 1);
             CHECK_MESSAGE(has(ended.err, "halted after 2 failures"), ended.err);
         }
     }
@@ -306,7 +307,7 @@ TEST_SUITE("cli") {
         good(send, steps + "echo more\n");
         CHECK(report(10, "2 of 3 jobs") == "more\n");
         good({"results", "steps.fifo", "t", "--retry", "--detach"});
-        broker().cmq({"receive", "steps.fifo", "--", "sh"});
+        broker().cmq({"receive", "steps.fifo", "--", "sh"}).with_status({1});
         failing({"results", "steps.fifo", "t", "--halt=1"}, 10, "halted after 1 failure\n");
         good({"results", "steps.fifo", "t", "--retry", "--detach"});
         CHECK(report(10, "1 of 3 jobs") == "removed\nmore\n");
@@ -400,7 +401,7 @@ TEST_SUITE("cli") {
         create("implied");
         const auto worker = broker().start_cmq({"receive", "implied", "--follow", "--", "cat"});
         for (const auto* option : {"--ticket=t", "--halt=1", "--attempts=1"})
-            CHECK(good({"send", "implied", "output", option}).out == "output");
+            CHECK(good({"send", "implied", "output", option}).out == "output\n");
         CHECK(has(good({"results", "implied", "-o", "table"}).out, "ALL SENT"));
     }
 
@@ -465,7 +466,7 @@ TEST_SUITE("cli") {
         good({"receive", "overtaken"});
         CHECK(reader->read_line() == "600");
         good({"receive", "overtaken", "--drain"});
-        CHECK(count(good(reader->finish()).out, "\n") == 899);
+        CHECK(count(reader->finish().with_status({1}).out, "\n") == 899);
     }
 
     TEST_CASE("--retry waits for room, and queues each failed job once") {
@@ -492,7 +493,8 @@ TEST_SUITE("cli") {
                 {"receive", "split.fifo", "--lambda-event", "--", "sh", "-c",
                  R"(all=$(grep -o 'job-[a-z]*' | xargs); echo $all >&2; echo "\"$all\""; )" + end});
         };
-        CHECK(run("[ $all != job-bad ]").out == "\"job-plain\"\n\"job-a\"\n\"job-bad\"\n");
+        CHECK(run("[ $all != job-bad ]").with_status({10}).out ==
+              "\"job-plain\"\n\"job-a\"\n\"job-bad\"\n");
         for (const auto* job : {"job-bad", "job-c"}) REQUIRE(has(good(run("true")).out, job));
         for (const std::string name : {"a", "c"})
             CHECK(good({"results", "split.fifo", name, "-o", "template={stderr}{output}{attempts}"})
@@ -568,7 +570,7 @@ TEST_SUITE("cli") {
         Process small({cmq_binary(), "send", "small", "--lines", "--results", "--ticket=t"},
                       options);
         small.type(numbered_lines(20));
-        broker().cmq({"receive", "blocked", "--wait=5m", "--", "false"});
+        broker().cmq({"receive", "blocked", "--wait=5m", "--", "false"}).with_status({1});
         for (const auto* cause : {"waiting for room", "no worker is receiving from \"small\"",
                                   "is paused", "\"crowded\" is full"})
             await(cause, [&] { return has(read_file(log), cause); });

@@ -155,7 +155,9 @@ private:
 
     void edit() {
         std::istringstream first(
-            cmq({"queue", "peek", dead_, "--phase=ready", "-o", "template={id} {body}"}).out);
+            cmq({"queue", "peek", dead_, "--phase=ready", "-o", "template={id} {body}"})
+                .with_status({0, 4})
+                .out);
         std::string id;
         int job = 0;
         // Two dead letters of one job have the same id, so an edit cannot name either.
@@ -326,7 +328,9 @@ private:
         await("every job to run, or to wait for a stated reason", [this] {
             const auto runs = running();
             std::istringstream messages(
-                broker_.cmq({"queue", "peek", "q", "-o", "template={phase} {receives}"}).out);
+                broker_.cmq({"queue", "peek", "q", "-o", "template={phase} {receives}"})
+                    .with_status({0, 4})
+                    .out);
             bool is_explained = false;
             for (std::size_t at = 0; at < workers_.size(); ++at)
                 is_explained |= has(read_file(log_of(at)), "only one attempt left");
@@ -348,8 +352,11 @@ private:
     void check_dead_letters() {
         for (std::size_t at = 0; at < workers_.size(); ++at)
             CHECK_FALSE(has(read_file(log_of(at)), "failed permanently"));
-        const auto report = cmq({"results", "q", "t", "-o", "template={job} {outcome}"}).out;
-        const auto dead = cmq({"queue", "peek", "dead", "-o", "template={body} failed"}).out;
+        const auto report = cmq({"results", "q", "t", "-o", "template={job} {outcome}"})
+                                .with_status({0, 1, 10})
+                                .out;
+        const auto dead =
+            cmq({"queue", "peek", "dead", "-o", "template={body} failed"}).with_status({0, 4}).out;
         INFO(report, dead);
         for (int job = 1; job <= job_count; ++job) {
             const auto line = std::to_string(job) + " failed";

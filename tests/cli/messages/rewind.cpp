@@ -90,6 +90,8 @@ TEST_SUITE("cli") {
         const auto shown = own.json({"subscription", "show", "t", "s"});
         CHECK(shown["rewind"] == 3600);
         CHECK(shown["dropped"] == 0);
+        CHECK(own.cmq({"rewind", "t.s", "--to", "10m"}).status == 7);
+        play(own, "cmq subscription set t s --max-messages 5");
         CHECK(own.json({"rewind", "t.s", "--to", "10m"})["messages"] == 5);
         CHECK(own.out({"receive", "t.s", "--drain"}) == "1\n2\n3\n4\n5\n");
         play(own, "cmq subscription set t s --rewind 0s");

@@ -60,10 +60,11 @@ TEST_SUITE("cli") {
             all += std::string(body) + '\n';
         }
         CHECK(broker().cmq({"receive", "literal", "--drain"}).out == all);
-        CHECK(broker().cmq({"send", "literal", ""}).err.find("cannot be empty") !=
+        CHECK(broker().cmq({"send", "literal", ""}).with_status({2}).err.find("cannot be empty") !=
               std::string::npos);
-        CHECK(broker().cmq({"send", "literal", "-x"}).err.find("put -- before it") !=
-              std::string::npos);
+        CHECK(
+            broker().cmq({"send", "literal", "-x"}).with_status({2}).err.find("put -- before it") !=
+            std::string::npos);
     }
 
     TEST_CASE("what is printed for a closed output does not reach the broker") {
@@ -326,8 +327,10 @@ TEST_SUITE("cli") {
         CHECK(queue.receive({"-o", "template={id}"}).out == ids[1] + '\n');
         CHECK(to(other, ids[1]).status == 3);
         CHECK(to(queue, "9007199254999999").status == 3);
-        CHECK(broker().cmq({"rewind", queue.name, "--to", "2h"}).err.find("a message for 1h") !=
-              std::string::npos);
+        CHECK(broker()
+                  .cmq({"rewind", queue.name, "--to", "2h"})
+                  .with_status({2})
+                  .err.find("a message for 1h") != std::string::npos);
         CHECK(broker().cmq({"rewind", queue.name, "--to", "1234567890123"}).status == 2);
         CHECK(broker().cmq({"rewind", queue.name}).status == 2);
     }

@@ -34,9 +34,10 @@ struct Queue {
         REQUIRE(at_.cmq({"queue", "create", name}).status == 0);
     }
 
-    Outcome cmq(Texts words, const std::string& input = {}) const {
+    Outcome cmq(Texts words, const std::string& input = {},
+                std::source_location place = std::source_location::current()) const {
         words.insert(words.begin() + 1, name);
-        return at_.cmq(words, input);
+        return at_.cmq(words, input, place);
     }
 
     /// Receives all messages. Their bodies must not contain NUL.

@@ -31,7 +31,7 @@ std::string id_from(const Words& words) {
 }
 
 std::string bodies_in(const std::string& queue) {
-    return broker().cmq({"queue", "peek", queue, "--count", "1000"}).out;
+    return broker().cmq({"queue", "peek", queue, "--count", "1000"}).with_status({0, 4}).out;
 }
 
 /// Creates `queue`, whose messages go to `queue`-dead after one failure.
@@ -290,7 +290,7 @@ TEST_SUITE("cli") {
               "1 exit status 1\n1 timeout\n");
         const auto table = good({"queue", "peek", "why-dead", "-o", "table"}).out;
         CHECK_MESSAGE((has(table, "REASON") && has(table, "exit status 1")), table);
-        CHECK_FALSE(has(good({"export", "why-dead"}).out, "dead_letter_reason"));
+        CHECK(has(good({"export", "why-dead"}).out, "dead_letter_reason"));
         const auto line = good({"receive", "why-dead", "-o", "ndjson"}).out;
         CHECK(Json::parse(line)["dead_letter_attempts"] == 1);
         CHECK(Json::parse(line)["dead_letter_reason"] == "exit status 1");

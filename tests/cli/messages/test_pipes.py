@@ -73,7 +73,7 @@ class Run:
         assert self.counts() == (ready, 0), (self.counts(), self.errors())
 
     def work(self, jobs):
-        self.cmq("receive", self.queue, f"--count={jobs}", "--wait=2m")
+        self.cmq("receive", self.queue, f"--count={jobs}", "--wait=2m", "--", "true")
 
 
 @pytest.mark.parametrize("mode", ["--drain", "--count=200", "--until-empty", "--follow", "--drain -- cat",
@@ -194,7 +194,7 @@ def test_unread_results_stay_in_the_broker(file_broker, order):
     run.start(f'seq 300 | "$CMQ" send $Q --lines --results {order} -o "template={{job}}" | '
               '{ read -r; read -r; read -ru 3; } 3< gate')
     run.work(300)
-    run.says("no output and no exit status for 300 jobs")
+    wait_until("all results", lambda: run.cmq("results", run.queue, "-o", "template={done}") == "300\n")
     run.open_gate()
     run.ends(1)
     ticket = re.search("[0-9a-f]{32}", run.errors())[0]
@@ -217,7 +217,7 @@ def test_caller_reads_results_late(file_broker, options):
     assert bool(run.cmq("results", run.queue)) == ("named" in options)
 
 
-@pytest.mark.parametrize("words, output", [("--no-await-reader -- cat", b"123"), ("-- true", b"")],
+@pytest.mark.parametrize("words, output", [("--no-await-reader -- cat", b"1\n2\n3\n"), ("-- true", b"")],
                          ids=["told-so", "quiet"])
 def test_worker_does_not_wait_for_its_caller(file_broker, words, output):
     run = Run(file_broker, messages=3)

@@ -55,7 +55,7 @@ def test_bytes_reach_a_file_and_a_program(file_broker: Any, seed: int, make: Any
             cmq("send", name, *sending, stdin=b"" if sending else body)
         with open(cmq.home / "printed", "wb") as printed:
             assert cmq.run("receive", name, *printing, stdout=printed).stderr == ""
-        cmq("receive", name, "--", "sh", "-c", "cat > read")
+        cmq("receive", name, *printing, "--", "sh", "-c", "cat > read")
         assert (cmq.home / "printed").read_bytes() == body
         assert (cmq.home / "read").read_bytes() == body
 

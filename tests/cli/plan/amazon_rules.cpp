@@ -77,7 +77,7 @@ rules: amazon
         const auto* script = R"(
             "$0" apply --export > "$1/export.yaml"
             for repair in seed export reset; do
-                "$0" queue set jobs --sqs-redrive off --rewind 1m
+                "$0" queue set jobs --sqs-redrive off
                 "$0" subscription set news jobs --sns-rules off --content body
                 if [ $repair = reset ]; then "$0" reset; else "$0" apply "$1/$repair.yaml"; fi
                 "$0" apply "$1/seed.yaml" --diff --defaults

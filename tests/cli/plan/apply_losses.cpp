@@ -92,7 +92,7 @@ TEST_SUITE("cli") {
         CHECK(broker.json({"queue", "show", "q"}).at("max_queries").is_null());
     }
 
-    SCENARIO("apply: none removes a limit, and an export names only the limits that were named") {
+    SCENARIO("apply: none removes a limit, and an export names it") {
         const Broker broker;
         const Broker other;
         good(apply_text(broker, old_limits));
@@ -110,9 +110,9 @@ topics:
         CHECK(limits_of(broker) == new_defaults);
         const auto exported = broker.out({"apply", "--export"});
         CHECK(has(exported, "retention: forever\n"));
-        for (const auto* key : {"max_size", "max_queries"})
-            CHECK_FALSE_MESSAGE(has(exported, key), exported);
-        good(apply_text(other, exported, {"--defaults"}));
+        for (const auto* key : {"max_messages: none", "max_size: none", "max_queries: none"})
+            CHECK_MESSAGE(has(exported, key), exported);
+        good(apply_text(other, exported));
         CHECK(other.out({"apply", "--export"}) == exported);
     }
 

@@ -67,7 +67,7 @@ public:
     OnCall person;
 
 private:
-    void stop() const { person.shell("cmq stop --data real/data"); }
+    void stop() const { person.shell("cmq stop --data real/data").with_status({0, 3}); }
 };
 
 std::string key_entry(const std::string& name, const std::string& id,
@@ -234,7 +234,7 @@ TEST_SUITE("cli") {
         const SeededBroker site(key_entry("app", "A1") + key_entry("web", "B1"));
         site.make("rotate B1");
         site.seed("app: {id: A2, secret_file: A1.key, keep_old_secret: 1h}");
-        CHECK(has(site.apply("seed.yaml").err, "still has the secret"));
+        CHECK(has(site.apply("seed.yaml").with_status({2}).err, "still has the secret"));
         site.seed(key_entry("app", "A2", "keep_old_secret: 1h, description: new"));
         CHECK(has(good(site.apply("seed.yaml --prune --yes")).out, "id A1 -> A2\n"));
         good(site.apply("seed.yaml --prune --defaults --diff --strict"));
@@ -334,7 +334,7 @@ TEST_SUITE("cli") {
         site.out("cmq key import B2 --from B2.key --role admin --namespace team");
         CHECK(site.works("B2"));
         site.seed("old: {role: admin, secret_file: A1.key}");
-        CHECK(has(site.apply("seed.yaml").err, "needs the id"));
+        CHECK(has(site.apply("seed.yaml").with_status({2}).err, "needs the id"));
     }
 
     SCENARIO("seeded keys: no start undoes a command that replaced a webhook's secret") {

@@ -26,7 +26,7 @@ struct RestartedBroker {
     ~RestartedBroker() { stop(); }
 
     void seed(const std::string& text) const { home.write("seed.yaml", text); }
-    void stop() const { person.shell("cmq stop --data data"); }
+    void stop() const { person.shell("cmq stop --data data").with_status({0, 3}); }
     /// Returns what the broker logs while it starts.
     std::string restart() const {
         stop();
@@ -111,7 +111,8 @@ TEST_SUITE("cli") {
         CHECK(own.shown("done", "{rewind}") == "0s\n");  // Deleted messages do not count.
         CHECK(own.out("cmq subscription show t.s -o 'template={waiting} {max_messages} {rate}'") ==
               "150 200 9/s\n");
-        const auto report = own.person.shell("cmq doctor -o 'template={what}'").out;
+        const auto report =
+            own.person.shell("cmq doctor -o 'template={what}'").with_status({1}).out;
         CHECK_MESSAGE(has(report, "setting results of queue \"default/jobs\" is skipped"), report);
         CHECK_MESSAGE(has(report, "setting max_messages, retention of subscription"), report);
     }

@@ -21,9 +21,10 @@ namespace {
 using Words = std::vector<std::string>;
 using Pairs = std::vector<std::pair<std::string, std::string>>;
 
-Outcome applied(const std::string& seed, Words options = {}) {
+Outcome applied(const std::string& seed, Words options = {},
+                std::source_location place = std::source_location::current()) {
     options.insert(options.begin(), {"apply", "-"});
-    return broker().cmq(options, seed);
+    return broker().cmq(options, seed, place);
 }
 
 /// Returns a seed in which a topic feeds the queue NAME-out. `filter` is line 9.

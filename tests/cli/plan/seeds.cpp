@@ -13,9 +13,10 @@ namespace {
 using Texts = std::vector<std::string>;
 
 struct Seeded : Broker {
-    Outcome apply(const std::string& text, Texts options = {}) const {
+    Outcome apply(const std::string& text, Texts options = {},
+                  std::source_location place = std::source_location::current()) const {
         options.insert(options.begin(), {"apply", home().write("seed.yaml", text).string()});
-        return cmq(options);
+        return cmq(options, {}, place);
     }
 };
 

@@ -41,9 +41,10 @@ struct Own {
     std::string write(const std::string& text) const {
         return home.write("broker.yaml", text).string();
     }
-    Outcome apply(const std::string& text, std::vector<std::string> options = {}) const {
+    Outcome apply(const std::string& text, std::vector<std::string> options = {},
+                  std::source_location place = std::source_location::current()) const {
         options.insert(options.begin(), {"apply", write(text)});
-        return broker.cmq(options);
+        return broker.cmq(options, {}, place);
     }
     std::string names(const std::string& kind) const {
         return broker.cmq({kind, "list", "-o", "plain"}).out;
@@ -427,7 +428,8 @@ TEST_SUITE("cli") {
             CHECK(has(wrong.err, "give a FILE to apply"));
         }
         for (const auto* option : {"-f", "--file"})
-            CHECK(has(broker().cmq({"apply", option, "none.yaml"}).err, "none.yaml"));
+            CHECK(has(broker().cmq({"apply", option, "none.yaml"}).with_status({3}).err,
+                      "none.yaml"));
     }
 
     SCENARIO("a broker around a command can begin with such a file") {

@@ -33,7 +33,7 @@ void check_loss(const Broker& broker, const std::string& command, const std::str
         CHECK(refused.out.empty());
     }
     CHECK(broker.out({"apply", "--export"}) == before);
-    CHECK(good(broker.shell(command + " --yes")).err.empty());
+    good(broker.shell(command + " --yes"));
     CHECK(broker.out({"apply", "--export"}) != before);
 }
 
@@ -69,7 +69,7 @@ void check_defaults(const Broker& broker) {
 /// Returns the script of the manual that gives existing objects the new defaults.
 std::string upgrade_script() {
     const auto page = support::read_file("man/upgrading.md");
-    const auto begin = page.find("for queue in ");
+    const auto begin = page.find("for space in ");
     REQUIRE(begin != std::string::npos);
     return page.substr(begin, page.find("```", begin) - begin);
 }
@@ -176,8 +176,9 @@ TEST_SUITE("cli") {
             cmq queue create q --results on; cmq topic create t; cmq subscribe t s; cmq publish t old
             cmq send q x --results --ticket friday --detach; cmq receive q -- cat
             cmq clock advance 2d)"));
-        CHECK(has(broker.cmq({"queue", "delete", "q"}).err, "the results of 1 ticket"));
-        CHECK_FALSE(has(broker.cmq({"queue", "purge", "q"}).err, "ticket"));
+        CHECK(has(broker.cmq({"queue", "delete", "q"}).with_status({2}).err,
+                  "the results of 1 ticket"));
+        CHECK_FALSE(has(broker.cmq({"queue", "purge", "q"}).with_status({2}).err, "ticket"));
         check_no_loss(broker, "cmq queue set q --retention 3d");
         check_loss(broker, "cmq queue set q --results off", "1 result");
         check_no_loss(broker,

@@ -157,7 +157,8 @@ TEST_SUITE("cli") {
             const auto outcome = broker().cmq(all);
             CHECK_MESSAGE(outcome.status == 2, words[0] << ' ' << words[1] << outcome.err);
         }
-        const auto missing = broker().cmq({"subscribe", "told", "bad", "--to", "queue:nosuch"});
+        const auto missing =
+            broker().cmq({"subscribe", "told", "bad", "--to", "queue:nosuch"}).with_status({3});
         CHECK(missing.err.find("Create it: cmq queue create nosuch") != std::string::npos);
     }
 

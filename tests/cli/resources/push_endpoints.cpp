@@ -78,8 +78,10 @@ TEST_SUITE("cli") {
         CHECK(succeed(broker, {"subscription", "test", "t", "s"}).find("status 200") !=
               std::string::npos);
         // The commands' own client gets through the handshake, too, and finds no broker there.
-        const auto listed = broker.cmq(
-            {"queue", "list", "--endpoint", url + "/redirects", "--ca-file", certificate});
+        const auto listed =
+            broker
+                .cmq({"queue", "list", "--endpoint", url + "/redirects", "--ca-file", certificate})
+                .with_status({1});
         CHECK_MESSAGE(listed.err.find("302") != std::string::npos, listed.err);
     }
 

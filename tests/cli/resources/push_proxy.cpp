@@ -150,7 +150,7 @@ TEST_SUITE("cli") {
 
         good(
             broker.cmq({"subscribe", "t", "other", "--to", "https://127.0.0.1:" + port + "/good"}));
-        CHECK(has(broker.cmq({"subscription", "test", "t.other"}).err, "TLS"));
+        CHECK(has(broker.cmq({"subscription", "test", "t.other"}).with_status({9}).err, "TLS"));
     }
 
     SCENARIO("proxy: a bad setting keeps the broker from starting, and is not quoted") {

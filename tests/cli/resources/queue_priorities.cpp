@@ -49,7 +49,7 @@ TEST_SUITE("cli") {
         good({"subscribe", "events", "all", "--to", "queue:tasks"});
         good({"publish", "events", "low"});
         good({"publish", "events", "--priority", "7", "high"});
-        broker().cmq({"receive", "tasks", "--count", "1", "--", "false"});
+        broker().cmq({"receive", "tasks", "--count", "1", "--", "false"}).with_status({1});
         CHECK(good({"queue", "peek", "failed", "-o", "template={priority} {body}"}).out ==
               "7 high\n");
         good({"queue", "redrive", "failed"});
@@ -62,7 +62,7 @@ TEST_SUITE("cli") {
         good({"queue", "create", "shared", "--fair"});
         good({"send", "shared", "--group", "noisy", "--lines"}, "n1\nn2\nn3\nn4\n");
         CHECK(good({"send", "shared", "--group", "quiet", "--lines"}, "q1\nq2\n").err == "");
-        CHECK(good({"receive", "shared", "--drain", "--", "sh", "-c", "cat; echo"}).out ==
+        CHECK(good({"receive", "shared", "--drain", "--", "cat"}).out ==
               "n1\nq1\nn2\nq2\nn3\nn4\n");
     }
 

@@ -89,7 +89,8 @@ TEST_SUITE("cli") {
         const auto failed =
             await_schedule(broker, [](const Json& one) { return one.at("failure").is_string(); });
         CHECK(failed.at("failure").dump().find("install tzdata") != std::string::npos);
-        CHECK(broker.cmq({"doctor"}).out.find("install tzdata") != std::string::npos);
+        CHECK(broker.cmq({"doctor"}).with_status({1}).out.find("install tzdata") !=
+              std::string::npos);
         succeeds(broker,
                  {"schedule", "add", "utc", "--cron", "0 */24 * * SAT-SUN", "--to", "q", "x"});
 

@@ -61,7 +61,7 @@ TEST_SUITE("cli") {
         good(verify(retried, secret));
         good(verify(other, "any words", "raw"));
         other["body"] = "{}";
-        CHECK(has(verify(other, "any words", "raw").err, "No matching signature"));
+        CHECK(has(verify(other, "any words", "raw").with_status({1}).err, "No matching signature"));
 
         const auto id = [](const Json& request) { return request.at("headers").at("webhook-id"); };
         CHECK(id(retried) == id(refused));
@@ -114,16 +114,17 @@ TEST_SUITE("cli") {
         good(own.cmq({"clock", "advance", "61m"}));
         CHECK(expiry().is_null());
         const auto after = pushed();
-        CHECK(has(verify(after, "hunter", "raw").err, "No matching signature"));
+        CHECK(has(verify(after, "hunter", "raw").with_status({1}).err, "No matching signature"));
         good(verify(after, "second", "raw"));
 
         good(rotate("t.s", "third"));
         good(own.cmq({"subscription", "set", "t.s", "--keep-old-secret", "0s"}));
         CHECK(expiry().is_null());
-        CHECK(has(own.cmq({"subscription", "set", "t.s", "--keep-old-secret", "1h"}).err,
-                  "no old secret"));
+        CHECK(has(
+            own.cmq({"subscription", "set", "t.s", "--keep-old-secret", "1h"}).with_status({2}).err,
+            "no old secret"));
         good(own.cmq({"subscribe", "t", "f", "--to", "function:" + server.url()}));
-        CHECK(has(rotate("t.f", "fourth").err, "only for a webhook"));
+        CHECK(has(rotate("t.f", "fourth").with_status({2}).err, "only for a webhook"));
     }
 
     SCENARIO(
@@ -234,7 +235,8 @@ TEST_SUITE("cli") {
         refuses({"--basic-auth-file", files.write("auth", "a:b\nhunter2")}, "one line");
         refuses({"--content-type", "a/b;\r\nX: y"}, "a media type");
         refuses({"--secret-file", files.write("secret", "whsec_hunter!")}, "Base64");
-        const auto pulled = broker().cmq({"subscribe", "bad", "s", "--content-type", "a/b"});
+        const auto pulled =
+            broker().cmq({"subscribe", "bad", "s", "--content-type", "a/b"}).with_status({2});
         CHECK_MESSAGE(has(pulled.err, "only a webhook or a function"), pulled.err);
         CHECK(broker().cmq({"subscription", "show", "bad.s"}).status == 3);
     }
@@ -275,7 +277,7 @@ TEST_SUITE("cli") {
             "clash.yaml",
             "queues: {never: {}}\ntopics: {seeded: {subscriptions: {s: {header_file: " + headers +
                 "}}}}");
-        const auto refused = broker().cmq({"apply", clashing});
+        const auto refused = broker().cmq({"apply", clashing}).with_status({2});
         CHECK_MESSAGE(has(refused.err, "also has an Authorization header"), refused.err);
         CHECK(refused.out.empty());
     }

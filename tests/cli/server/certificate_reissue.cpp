@@ -173,14 +173,15 @@ TEST_SUITE("cli") {
         CHECK(list_with("hashed/ca.pem", "missing").status == 0);
         CHECK(list_with("missing", "hashed").status == 0);
         CHECK(list_with("keyed.pem", "missing").status == 0);
-        CHECK(has(list_with("missing", "missing").err, "is not trusted"));
-        CHECK(has(list_with("rejects.pem", "hashed").err, "is not trusted"));
+        CHECK(has(list_with("missing", "missing").with_status({9}).err, "is not trusted"));
+        CHECK(has(list_with("rejects.pem", "hashed").with_status({9}).err, "is not trusted"));
         options.environment["CMQ_CA_FILE"] = "rejects.pem";
-        CHECK(has(list_with("hashed/ca.pem", "hashed").err, "is not trusted"));
+        CHECK(has(list_with("hashed/ca.pem", "hashed").with_status({9}).err, "is not trusted"));
         options.environment.erase("CMQ_CA_FILE");
         auto& endpoint = options.environment["CMQ_ENDPOINT"];
         endpoint.replace(0, endpoint.rfind(':'), "https://127.1");
-        CHECK(has(list_with("hashed/ca.pem", "hashed").err, "is for another name"));
+        CHECK(
+            has(list_with("hashed/ca.pem", "hashed").with_status({9}).err, "is for another name"));
     }
 
     SCENARIO("a certificate that cannot be reissued stays as it is") {

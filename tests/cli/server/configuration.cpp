@@ -135,7 +135,8 @@ TEST_SUITE("cli") {
         CHECK(stranger.requests().empty());
         CHECK(home.cmq({"version"}).status == 0);
         home.environment()["CMQ_ENDPOINT"] = stranger.url();
-        CHECK(home.cmq({"send", "q", "hello"}).err.find("10430") != std::string::npos);
+        CHECK(home.cmq({"send", "q", "hello"}).with_status({2}).err.find("10430") !=
+              std::string::npos);
         CHECK(stranger.requests().size() == 1);
     }
 
@@ -160,7 +161,8 @@ TEST_SUITE("cli") {
         CHECK(serve().find("belongs to user 54321") != std::string::npos);
         const auto contexts = home.home().write(".config/cmq/contexts.yaml", "current: x\n");
         REQUIRE(::chown(contexts.c_str(), other, other) == 0);
-        CHECK(home.cmq({"context", "list"}).err.find("belongs to user 54321") != std::string::npos);
+        CHECK(home.cmq({"context", "list"}).with_status({2}).err.find("belongs to user 54321") !=
+              std::string::npos);
     }
 
     TEST_CASE("under sudo root writes nothing into the home of the calling user") {
@@ -205,7 +207,8 @@ TEST_SUITE("cli") {
         CHECK(home.cmq({"version", "-o", "json"}).status == 0);
         home.environment().erase("CMQ_OUTPUT");
         home.environment()["CMQ_COLOR"] = "xx";
-        CHECK(home.cmq({"version"}).err.find("variable CMQ_COLOR: \"xx\"") != std::string::npos);
+        CHECK(home.cmq({"version"}).with_status({2}).err.find("variable CMQ_COLOR: \"xx\"") !=
+              std::string::npos);
         home.environment().erase("CMQ_COLOR");
         home.home().write(".cmq.yaml", "\noutput: jsno\n");
         const auto file = home.cmq({"version"});

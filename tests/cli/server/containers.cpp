@@ -157,7 +157,7 @@ TEST_SUITE("cli") {
         CHECK(refused.status == 2);
         CHECK_MESSAGE(has(refused.err, "\"nowhere\" is not an address to listen on"), refused.err);
         container.environment()["CMQ_PORT"] = "http";
-        CHECK(has(container.cmq({"serve"}).err, "CMQ_PORT: "));
+        CHECK(has(container.cmq({"serve"}).with_status({2}).err, "CMQ_PORT: "));
     }
 
     SCENARIO("keys are read as Kubernetes mounts them") {

@@ -106,7 +106,7 @@ Ids repair(Broker& broker) {
     const auto planned = broker.cmq({"repair", data, "-o", "json"});
     CHECK(planned.status == 1);
     CHECK_MESSAGE(planned.err.find("nothing was changed") != std::string::npos, planned.err);
-    CHECK(broker.cmq({"verify", data}).out == verified.out);
+    CHECK(broker.cmq({"verify", data}).with_status({1}).out == verified.out);
 
     const auto repaired = broker.cmq({"repair", data, "--apply"});
     CHECK_MESSAGE(repaired.status == 0, repaired.out << repaired.err);
@@ -205,7 +205,7 @@ TEST_SUITE("cli") {
             flip_bit(file, static_cast<std::streamoff>(last));
         }
         SUBCASE("the database beside it") { flip_bit(file, 100); }
-        const auto verified = broker.cmq({"verify", data.string()});
+        const auto verified = broker.cmq({"verify", data.string()}).with_status({1});
         INFO(verified.out, verified.err);
         CHECK(verified.out.starts_with("damage: " + file.string() + " at byte "));
         CHECK(verified.out.find(file.string()) == verified.out.rfind(file.string()));
@@ -267,7 +267,7 @@ TEST_SUITE("cli") {
             for (const auto* lost : {"node.db", "log/1.seg"}) fs::remove(broker.data() / lost);
         }
         check_start_is_refused(broker);
-        const auto verified = broker.cmq({"verify", broker.data().string()});
+        const auto verified = broker.cmq({"verify", broker.data().string()}).with_status({1});
         CHECK_MESSAGE(verified.out.find("node.db: ") != std::string::npos, verified.out);
         check_all_there(broker, sent, repair(broker));
     }
@@ -348,7 +348,7 @@ TEST_SUITE("cli") {
         const auto last = bytes.find("the last one");
         write_zeros(wal, last, bytes.size() - last);
         fs::remove(broker.data() / "log" / "mark");
-        const auto plan = broker.cmq({"repair", broker.data().string()}).out;
+        const auto plan = broker.cmq({"repair", broker.data().string()}).with_status({1}).out;
         CHECK_MESSAGE(plan.find("missing from the end of the log") != std::string::npos, plan);
         REQUIRE(broker.cmq({"repair", broker.data().string(), "--apply"}).status == 0);
         broker.restart();
@@ -367,7 +367,7 @@ TEST_SUITE("cli") {
         SUBCASE("the state is empty") { fs::resize_file(broker.data() / "state/0001.db", 0); }
         SUBCASE("the state is no database") { std::ofstream(broker.data() / "state/0001.db") << 1; }
         check_start_is_refused(broker);
-        const auto plan = broker.cmq({"repair", broker.data().string()}).out;
+        const auto plan = broker.cmq({"repair", broker.data().string()}).with_status({1}).out;
         CHECK_MESSAGE(plan.find("gives up all queues and messages") != std::string::npos, plan);
         repair(broker);
         for (const auto& id : send_some(broker)) CHECK_FALSE(sent.contains(id));
@@ -467,7 +467,8 @@ TEST_SUITE("cli") {
             for (auto at = std::streamoff{4096 + 300};; at += 50) {
                 REQUIRE(at < static_cast<std::streamoff>(fs::file_size(state)));
                 flip_bit(state, at);
-                const auto found = broker.cmq({"verify", broker.data().string()}).out;
+                const auto found =
+                    broker.cmq({"verify", broker.data().string()}).with_status({1}).out;
                 if (found.find(": row 3/1/") != std::string::npos) return at;
                 flip_bit(state, at);
             }
@@ -537,7 +538,7 @@ TEST_SUITE("cli") {
 
         CHECK(broker.cmq({"receive", "orders", "--drain"}).out == "intact\n");
         CHECK(broker.cmq({"receive", "orders"}).status == 4);
-        const auto found = broker.cmq({"doctor"});
+        const auto found = broker.cmq({"doctor"}).with_status({1});
         CHECK_MESSAGE(found.out.find("messages-damaged") != std::string::npos, found.out);
         cmq::support::OnCall{broker.options()}.cure("messages-damaged");
     }

@@ -306,7 +306,8 @@ TEST_SUITE("cli") {
         });
         CHECK(has(person.await_finding("disk-full"), "cmq queue set q --rewind 0s"));
         CHECK(has(person.await_finding("not-ready"), "making room"));
-        CHECK(has(broker.cmq({"send", "q", "refused"}).err, "what frees space: cmq doctor"));
+        CHECK(has(broker.cmq({"send", "q", "refused"}).with_status({8}).err,
+                  "what frees space: cmq doctor"));
         person.cure("disk-full");
         CHECK(broker.cmq({"receive", "q"}).out == "kept\n");
     }

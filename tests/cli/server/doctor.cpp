@@ -134,7 +134,8 @@ Json two_shards() {
 Words diagnosis(const Json& cluster) {
     Patient patient;
     patient.has_cluster(cluster);
-    const auto outcome = run({cmq_binary(), "doctor", "-o", "json"}, patient.options());
+    const auto outcome =
+        run({cmq_binary(), "doctor", "-o", "json"}, patient.options()).with_status({0, 1});
     REQUIRE_MESSAGE(!outcome.out.empty(), outcome.err);
     const auto answer = Json::parse(outcome.out);
     Words lines;
@@ -706,7 +707,8 @@ TEST_SUITE("cli") {
         cmq::support::good(person.shell("chown 12345 .; chmod 555 ."));
         const auto look = [&stopped] {
             return run({tool("setpriv"), "--bounding-set=-dac_override", cmq_binary(), "doctor",
-                        "--data", stopped.data(), "-o", "template={finding} {remedy}"});
+                        "--data", stopped.data(), "-o", "template={finding} {remedy}"})
+                .with_status({0, 1});
         };
         const std::string found = look().out, prefix = "data-forbidden sudo ";
         REQUIRE_MESSAGE(found.starts_with(prefix), found);

@@ -418,7 +418,7 @@ TEST_SUITE("cli") {
         for (const auto* script :
              {"cmq queue set q --accept node-down", "cmq subscription set t.s --accept paused,",
               "echo 'topics: {u: {subscriptions: {s: {accept: x}}}}' | cmq apply - --diff"}) {
-            const auto refused = shop.person.shell(script);
+            const auto refused = shop.person.shell(script).with_status({2});
             CHECK_MESSAGE(has(refused.err, "accept takes only these"), refused.err);
             CHECK_MESSAGE(has(refused.err, "subscription-fails"), refused.err);
         }

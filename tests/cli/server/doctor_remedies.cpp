@@ -41,7 +41,8 @@ TEST_SUITE("cli") {
         for (const auto& command : commands) {
             auto line = command;
             line.insert((command + " -- ").find(" -- "), " --zzz --zzz");
-            const auto tried = run({"/bin/sh", "-c", "\"$0\" " + line, cmq_binary()});
+            const auto tried =
+                run({"/bin/sh", "-c", "\"$0\" " + line, cmq_binary()}).with_status({2});
             CHECK_MESSAGE(has(tried.err, "there is no option \"--zzz\""), command, ": ", tried.err);
         }
     }

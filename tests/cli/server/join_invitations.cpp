@@ -101,7 +101,7 @@ TEST_SUITE("cli") {
             }
         auto words = person.add;
         words.push_back('<' + line + '>');
-        const auto refused = run(words, person.options);
+        const auto refused = run(words, person.options).with_status({2});
         CHECK(has(refused.err, "is a secret"));
         CHECK_FALSE(has(refused.err, line.substr(11, 8)));
         CHECK(person.saved().empty());

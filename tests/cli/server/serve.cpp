@@ -260,8 +260,9 @@ TEST_SUITE("cli") {
 
         INFO("once all are down, each is named, and a new broker does not take their place");
         const auto endpoints = home.current("endpoint");
-        CHECK(has(home.cmq({"queue", "list"}).err, "how to start its nodes: cmq doctor"));
-        const auto found = home.cmq({"doctor", "-o", "json"}).out;
+        CHECK(has(home.cmq({"queue", "list"}).with_status({9}).err,
+                  "how to start its nodes: cmq doctor"));
+        const auto found = home.cmq({"doctor", "-o", "json"}).with_status({1}).out;
         for (const auto* node : {"one", "two"})
             CHECK_MESSAGE(has(found, "--data '" + home.place(node)), found);
         end(*home.serve("three"));
@@ -271,12 +272,13 @@ TEST_SUITE("cli") {
     SCENARIO("the advice for a broker that is down starts that broker, not an empty one") {
         const Home home;
         end(*home.serve("one"));
-        const auto said = home.cmq({"queue", "list"}).err;
+        const auto said = home.cmq({"queue", "list"}).with_status({9}).err;
         CHECK_MESSAGE(has(said, "cmq serve --dev --background --data '" + home.place("one")), said);
         const auto url = home.current("endpoint");
         const auto port = std::to_string(std::stoi(url.substr(url.rfind(':') + 1)));
         const auto named =
-            home.cmq({"queue", "list", "--endpoint", "https://localhost:" + port + '/'});
+            home.cmq({"queue", "list", "--endpoint", "https://localhost:" + port + '/'})
+                .with_status({9});
         CHECK_MESSAGE(has(named.err, "--data '" + home.place("one")), named.err);
     }
 

@@ -28,7 +28,7 @@ struct User : Command {
     ~User() {
         try {
             for (const auto& data : {lasting, temporary.path().string()})
-                cmq({"stop", "--data", data});
+                cmq({"stop", "--data", data}).with_status({0, 3});
         } catch (const std::exception& error) {
             FAIL_CHECK(error.what());
         }
@@ -119,7 +119,8 @@ TEST_SUITE("cli") {
 
     SCENARIO("--if-not-running is refused where it could have no effect") {
         const User user;
-        CHECK(has(user.cmq({"serve", "--dev", "--if-not-running"}).err, "goes with --background"));
+        CHECK(has(user.cmq({"serve", "--dev", "--if-not-running"}).with_status({2}).err,
+                  "goes with --background"));
         const auto configured =
             user.cmq({"serve", "--config", "cmq.yaml", "--background", "--if-not-running"});
         CHECK(configured.status == 2);
@@ -163,7 +164,8 @@ TEST_SUITE("cli") {
         user.serve(user.temporary.path());
         REQUIRE(user.cmq({"context", "add", "mine", "--context", "dev"}).status == 0);
         REQUIRE(::kill(broker_in(user.temporary.path()), SIGKILL) == 0);
-        user.cmq({"stop", "--data", user.temporary.path()});  // waits until it has ended
+        user.cmq({"stop", "--data", user.temporary.path()})
+            .with_status({0, 3});  // waits until it has ended
         CHECK(user.contexts() == "dev true\nmine false\n");
         fs::remove_all(user.temporary.path());
         CHECK(user.contexts() == "mine false\n");  // what a person added stays

@@ -396,8 +396,12 @@ TEST_SUITE("unit/broker") {
                 if (!policy.empty()) policy = R"({"n":[)" + std::to_string(policy.size()) + "]}";
             },
             some_key);
-        check_row<OfSchedule>([](Schedule& schedule) { schedule.view.id = some_key.major; },
-                              some_key);
+        check_row<OfSchedule>(
+            [](Schedule& schedule) {
+                schedule.view.id = some_key.major;
+                schedule.view.lacks_room = false;
+            },
+            some_key);
     }
 
     TEST_CASE("every field of the directory of nodes survives a restart") {

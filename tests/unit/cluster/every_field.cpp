@@ -91,7 +91,13 @@ void constrain(broker::Activity& activity) {
 }
 void constrain(broker::Watched& watched) { constrain(watched.page); }
 void constrain(broker::ScheduleList& list) {
-    for (auto& schedule : list.schedules) schedule.advanced = {};  // the same
+    for (auto& schedule : list.schedules) {  // the same
+        schedule.advanced = {};
+        schedule.lacks_room = false;
+    }
+}
+void constrain(broker::TrackFound& found) {
+    for (auto& line : found.lines) line.event.runs.clear();  // the same
 }
 void constrain(broker::ClusterView& view) {
     for (auto& node : view.nodes) node.health.reset();  // the node that the client asked adds it

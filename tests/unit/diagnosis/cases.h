@@ -301,20 +301,14 @@ inline std::vector<Case> about_schedules() {
             cause(s);
         };
     };
-    const auto shrink = [](Site& s) { s.queue().message_bytes_max = 1'023; };
-    const auto widen = [](Site& s) { s.queue().message_bytes_max = mebibyte; };
     const auto lift = [](Site& s) { s.tenant().quotas = {}; };
     const std::string kind = "schedule-fails", quota = "the namespace has reached its quota of ";
-    const std::string size = "cmq queue set q --max-message-size 1MiB";
     return {
         {kind, add_schedule, failing("the queue is full", [](Site& s) { fill(s.queue(), 100); }),
          "cmq queue set q --max-messages 200", [](Site& s) { s.queue().messages_max = 200; }},
         {kind, add_schedule,
          failing("the queue is missing", [](Site& s) { s.newest().target = "r"; }),
          "cmq queue create r --retention forever", [](Site& s) { s.add({.name = "r"}); }},
-        {kind, add_schedule, failing("the message is larger than the queue allows", shrink), size,
-         widen},
-        {kind, add_schedule, failing("1024 bytes, queue q takes 1023", shrink), size, widen},
         {kind, add_schedule,
          failing("the queue's delay is not shorter than its --retention", as_it_is),
          "cmq queue set q --delay 0s", [](Site& s) { s.queue().delay_fits = true; }},

@@ -29,7 +29,10 @@ struct JobQueue {
             auto& state = broker.state();
             for (const auto& job : state.take(1))
                 CHECK((++runs == failing ? state.change(job.handle.value, 0)
-                                         : state.remove({job.handle.value}))
+                                         : state.apply(broker::DeleteMessages{
+                                               .queue = "q",
+                                               .handles = {job.handle.value},
+                                               .report = broker::Report{{}, {""}}}))
                           .has_value());
             work(pause, failing);
         });

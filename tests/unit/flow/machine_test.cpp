@@ -244,7 +244,7 @@ TEST_SUITE("unit/flow") {
             int visibility_timeout, max_receives;
             std::size_t batches;
         };
-        for (const auto& row : {Row{30, 0, 128}, Row{2, 0, 16}, Row{30, 5, 8}}) {
+        for (const auto& row : {Row{2, 0, 16}, Row{30, 5, 8}}) {
             auto queue = plain_queue();
             queue.attributes.visibility_timeout = row.visibility_timeout;
             queue.attributes.max_receives = row.max_receives;

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <regex>
+
 #include "node/config/disk_limits.h"
 #include "tests/support/temporary.h"
 
@@ -199,6 +201,8 @@ TEST_SUITE("unit/node") {
         const auto options = folder.parse(least);
         REQUIRE_FALSE(options);
         CHECK(options.error().message.find("chmod 600") != std::string::npos);
-        CHECK(options.error().message.find("s1") == std::string::npos);
+        const std::regex random_part(folder.directory.path().string());
+        CHECK(std::regex_replace(options.error().message, random_part, "").find("s1") ==
+              std::string::npos);
     }
 }
