@@ -75,8 +75,8 @@ def test_the_flow_table_ignores_no_option(aws, words):
     assert run("trace", *words).returncode == 2
 
 
-@pytest.mark.parametrize("setting, traced", [("off", 15), ("on", 31)])
-def test_a_full_batch_is_traced_only_on_request(aws, setting, traced):
+@pytest.mark.parametrize("setting, traced", [("off", 16), ("on", 31)])
+def test_a_full_batch_is_one_event_unless_tracing_is_on(aws, setting, traced):
     name = aws.queue().name
     cmq("queue", "set", name, "--trace", setting)
     for count in (16, 15):

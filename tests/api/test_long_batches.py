@@ -54,4 +54,4 @@ def test_streams_have_long_batches(cmq: Command) -> None:
     wait_until("a new metrics page", lambda: requests("BatchDeleteMessage"))
     assert requests("BatchSendMessage") + requests("SendMessage") < count / 32
     assert not requests("Batch(?:Send|Delete)Message", "error")
-    cmq("trace", ids[count // 2], statuses=[4])  # A development broker does not trace the batches of a stream.
+    assert cmq("trace", ids[count // 2], "-o", "template={event}").split() == ["send", "receive", "delete"]

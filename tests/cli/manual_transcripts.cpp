@@ -73,7 +73,8 @@ TEST_SUITE("cli") {
             const auto whole =
                 "ip link set lo up\ncmq serve --dev 2> /dev/null &\n"
                 "cmq health --wait 10s > /dev/null\n" +
-                transcript.script + "kill $(jobs -p)\nwait\n";
+                transcript.script +
+                "for job in $(jobs -p | tac); do kill $job; wait $job; done\nwait\n";
             const auto outcome = run(in_private_network({"bash", "-c", whole}), options);
             CHECK_MESSAGE(without_ids(outcome.out) == without_ids(transcript.printed), outcome.err);
         }

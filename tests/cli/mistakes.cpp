@@ -125,13 +125,15 @@ TEST_SUITE("cli") {
         CHECK(wrong.status == 2);
         CHECK_MESSAGE(wrong.err.find("a program to run goes after --") != std::string::npos,
                       wrong.err);
-        CHECK(broker().cmq({"receive", "kept", "--", "cat"}).out == "x");
+        CHECK(broker().cmq({"receive", "kept", "--", "cat"}).out == "x\n");
     }
 
     TEST_CASE("the nearest name is the one that was begun, and never a far one") {
         for (const auto* queue : {"o2", "orders"})
             REQUIRE(broker().cmq({"queue", "create", queue}).status == 0);
-        const auto said = [](const Words& words) { return broker().cmq(words).err; };
+        const auto said = [](const Words& words) {
+            return broker().cmq(words).with_status({2, 3}).err;
+        };
         CHECK(said({"queue", "show", "ord"}).find("Did you mean \"orders\"?") != std::string::npos);
         CHECK(said({"queue", "show", "odrers"}).find("Did you mean \"orders\"?") !=
               std::string::npos);
@@ -149,9 +151,12 @@ TEST_SUITE("cli") {
     TEST_CASE("an argument that is typed as an option is named") {
         CHECK(broker()
                   .cmq({"queue", "drain", "a", "--to", "b"})
+                  .with_status({2})
                   .err.find("there is no option \"--to\"; TO is an argument") != std::string::npos);
-        CHECK(broker().cmq({"send", "--queue", "a"}).err.find("QUEUE is an argument") !=
-              std::string::npos);
+        CHECK(broker()
+                  .cmq({"send", "--queue", "a"})
+                  .with_status({2})
+                  .err.find("QUEUE is an argument") != std::string::npos);
     }
 
     TEST_CASE("a file that cannot be read is named, with the reason") {
@@ -166,8 +171,10 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("what errors and help advise exists") {
-        CHECK(broker().cmq({"expect", "orders", "--count", "0"}).err.find("use --none") !=
-              std::string::npos);
+        CHECK(broker()
+                  .cmq({"expect", "orders", "--count", "0"})
+                  .with_status({2})
+                  .err.find("use --none") != std::string::npos);
         const auto completions = read_file("completions/cmq.fish");
         const auto known = found_in(completions, R"( -l ([a-z-]+))");
         auto commands = std::set<std::string>{"help"};
@@ -217,17 +224,25 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("the second word of a command alone leads to it") {
-        CHECK(broker().cmq({"peek", "orders"}).err.find("did you mean \"queue peek\"") !=
+        CHECK(broker()
+                  .cmq({"peek", "orders"})
+                  .with_status({2})
+                  .err.find("did you mean \"queue peek\"") != std::string::npos);
+        CHECK(broker().cmq({"ls"}).with_status({2}).err.find("did you mean \"queue list\"") !=
               std::string::npos);
-        CHECK(broker().cmq({"ls"}).err.find("did you mean \"queue list\"") != std::string::npos);
-        CHECK(broker().cmq({"queue", "prge"}).err.find("did you mean \"queue purge\"") !=
+        CHECK(broker()
+                  .cmq({"queue", "prge"})
+                  .with_status({2})
+                  .err.find("did you mean \"queue purge\"") != std::string::npos);
+        CHECK(broker().cmq({"queue", "rename"}).with_status({2}).err.find("did you mean") ==
               std::string::npos);
-        CHECK(broker().cmq({"queue", "rename"}).err.find("did you mean") == std::string::npos);
     }
 
     TEST_CASE("a message of several words needs quotes, and the error says so") {
-        CHECK(broker().cmq({"send", "orders", "hello", "world"}).err.find("put quotes around") !=
-              std::string::npos);
+        CHECK(broker()
+                  .cmq({"send", "orders", "hello", "world"})
+                  .with_status({2})
+                  .err.find("put quotes around") != std::string::npos);
     }
 
     TEST_CASE("an option that there is not is named, with or without a command") {
@@ -238,7 +253,7 @@ TEST_SUITE("cli") {
             CHECK(wrong.status == 2);
             CHECK(wrong.err == "cmq: there is no option \"" + name + "\"; see: cmq --help\n");
         }
-        CHECK(broker().cmq({"--endpoint", "http://a"}).err ==
+        CHECK(broker().cmq({"--endpoint", "http://a"}).with_status({2}).err ==
               "cmq: a command is missing; see: cmq --help\n");
     }
 }

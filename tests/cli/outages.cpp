@@ -176,7 +176,7 @@ TEST_SUITE("cli") {
     TEST_CASE("a request that may have been done exits 12, also when its time was up") {
         const RawServer silent;
         for (const auto& words :
-             {Words{"queue", "create", "q"}, {"queue", "set", "q", "--rewind", "1h"}}) {
+             {Words{"queue", "create", "q"}, {"queue", "set", "q", "--delay", "1s", "--yes"}}) {
             auto all = words;
             all.insert(all.end(), {"--timeout", "200ms"});
             const auto ended = start(silent, all).finish();
@@ -264,7 +264,7 @@ TEST_SUITE("cli") {
             words.insert(words.end(), {"--", "cat"});
             const auto received = client_of(fake.url()).cmq(words);
             CHECK_MESSAGE(received.status == 0, received.err);
-            CHECK(received.out == "latelate");
+            CHECK(received.out == "late\nlate\n");
             ++asked;  // after a failure, a request may still be waiting
             is_deleted = true;
         }

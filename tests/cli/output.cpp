@@ -15,7 +15,7 @@ Outcome on_terminal(const std::map<std::string, std::string>& environment,
                     const std::vector<std::string>& words) {
     auto user = broker().with(environment);
     user.options().on_terminal = OnTerminal::all;
-    return user.cmq(words);
+    return user.cmq(words).with_status({0, 3});
 }
 
 bool is_colored(const Outcome& outcome) { return outcome.out.find("\033[") != std::string::npos; }
@@ -86,8 +86,10 @@ TEST_SUITE("cli") {
             CHECK(refused.status == 2);
             CHECK(refused.out.empty());
         }
-        CHECK(broker().cmq({"receive", "wrong", "-o", "template={bdy}"}).err.find("{body}?") !=
-              std::string::npos);
+        CHECK(broker()
+                  .cmq({"receive", "wrong", "-o", "template={bdy}"})
+                  .with_status({2})
+                  .err.find("{body}?") != std::string::npos);
         CHECK(broker().cmq({"receive", "wrong"}).out == "stays\n");
     }
 
@@ -174,7 +176,8 @@ Settings:
         CHECK(
             on_terminal({}, {"queue", "show", "nowhere"}).out.rfind("\033[1;31mcmq:\033[0m ", 0) ==
             0);
-        CHECK(broker().cmq({"queue", "show", "nowhere"}).err.rfind("cmq: ", 0) == 0);
+        CHECK(broker().cmq({"queue", "show", "nowhere"}).with_status({3}).err.rfind("cmq: ", 0) ==
+              0);
     }
 
     TEST_CASE("long work shows its progress on a terminal, and takes it back") {

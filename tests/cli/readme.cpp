@@ -95,7 +95,7 @@ TEST_SUITE("cli") {
         const auto outcome = after_quick_start(home, block_with("cmq export"));
         std::istringstream printed(outcome.out);
         check_printed(quick_start(), printed);
-        CHECK(outcome.out.ends_with("\n1\n1\n1\n1\n1\nexit status 4\n"));
+        CHECK(outcome.out.ends_with("\ngot 1\ngot 2\ngot 3\ngot 4\ngot 5\nexit status 4\n"));
         CHECK(std::ranges::count(read_file(home.path() / "orders.ndjson"), '\n') == 5);
     }
 

@@ -63,7 +63,7 @@ public:
     Json operator()(const std::string& line, const std::string& input = {}) {
         const bool has_form = line.find(" -o ") != line.npos;
         const auto whole = has_form ? line : line + " -o json";
-        const auto outcome = broker.cmq(words_in(whole), input);
+        const auto outcome = broker.cmq(words_in(whole), input).with_status({0, 1, 4, 9});
         CAPTURE(outcome.err);
         return keep(whole, outcome.out);
     }
@@ -234,7 +234,8 @@ void use_results(Session& cmq) {
     auto full = cmq.broker.options();  // A result that cannot be printed stays with the broker.
     full.out_file = "/dev/full";
     for (const auto* form : {" -o json", " -o ndjson"}) {
-        const auto said = run({cmq_binary(), "send", "jobs", "--results", "pwd"}, full).err;
+        const auto said =
+            run({cmq_binary(), "send", "jobs", "--results", "pwd"}, full).with_status({1}).err;
         cmq(said.substr(said.find("results jobs "), 45) + form);
     }
     cmq.all_forms("send jobs --results --ticket named pwd");

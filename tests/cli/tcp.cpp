@@ -162,7 +162,8 @@ TEST_SUITE("cli") {
     TEST_CASE("a client that speaks TLS to the plain TCP port is told what to write instead") {
         const TcpBroker tcp;
         const auto wrong = tcp.endpoint("tcp").replace(0, 3, "tcps");
-        const auto sent = tcp.broker.cmq({"send", "q", "hello", "--endpoint", wrong});
+        const auto sent =
+            tcp.broker.cmq({"send", "q", "hello", "--endpoint", wrong}).with_status({9});
         CHECK_MESSAGE(sent.err.find("write tcp://") != std::string::npos, sent.err);
     }
 
@@ -173,14 +174,15 @@ TEST_SUITE("cli") {
         for (const auto& wrong : {plain, secure})
             for (auto words : std::vector<Words>{{"delete", "q", "1"}, {"health"}, {"doctor"}}) {
                 words.insert(words.end(), {"--endpoint", wrong});
-                const auto outcome = tcp.cmq(words);
+                const auto outcome = tcp.cmq(words).with_status({1, 9, 12});
                 const auto said = outcome.out + outcome.err;
                 CHECK_MESSAGE(said.find("write tcp://") != said.npos, said);
                 CHECK_MESSAGE(said.find("cmq serve") == said.npos, said);
                 CHECK_MESSAGE(said.find("tls-failed") == said.npos, said);
             }
         const auto without_tls = tcp.endpoint("tcp").replace(0, 3, "https");
-        const auto said = tcp.cmq({"queue", "list", "--endpoint", without_tls}).err;
+        const auto said =
+            tcp.cmq({"queue", "list", "--endpoint", without_tls}).with_status({9}).err;
         CHECK_MESSAGE(said.find("does it speak HTTPS?") != said.npos, said);
         CHECK_MESSAGE(said.find("to start") == said.npos, said);
     }
@@ -189,7 +191,7 @@ TEST_SUITE("cli") {
         const Broker broker;
         const auto wrong = std::string(broker.https()).replace(0, 5, "http");
         for (const std::string command : {"health", "doctor"}) {
-            const auto outcome = broker.cmq({command, "--endpoint", wrong});
+            const auto outcome = broker.cmq({command, "--endpoint", wrong}).with_status({1, 9});
             const auto said = outcome.out + outcome.err;
             CHECK_MESSAGE(said.find("use https://") != said.npos, said);
             CHECK_MESSAGE(said.find("cmq serve") == said.npos, said);
@@ -200,7 +202,8 @@ TEST_SUITE("cli") {
         const TcpBroker tcp;
         const Broker other;
         for (const auto& endpoint : {tcp.endpoint("tcps"), tcp.endpoint("tcp").insert(3, "s")}) {
-            const auto said = other.cmq({"queue", "list", "--endpoint", endpoint}).err;
+            const auto said =
+                other.cmq({"queue", "list", "--endpoint", endpoint}).with_status({9}).err;
             CHECK_MESSAGE(said.find("TLS") != said.npos, said);
             CHECK_MESSAGE(said.find("not running") == said.npos, said);
         }
@@ -209,7 +212,7 @@ TEST_SUITE("cli") {
     TEST_CASE("errors name the setting for a closed TCP port, and all four schemes") {
         const Broker broker;
         const auto error_of = [&](const std::string& endpoint) {
-            return broker.cmq({"queue", "list", "--endpoint", endpoint}).err;
+            return broker.cmq({"queue", "list", "--endpoint", endpoint}).with_status({2, 9}).err;
         };
         CHECK(error_of("tcp://127.0.0.1:1").find("not set tcp_port") != std::string::npos);
         CHECK(error_of("tcps://127.0.0.1:1").find("not set tcps_port") != std::string::npos);
@@ -280,7 +283,7 @@ TEST_SUITE("cli") {
               "cmq: \"q\" is empty except for 2 undecided transactions: cmq transaction list q\n");
         CHECK(tcp.cmq({"queue", "purge", "q", "--yes"}).status == 0);
         CHECK(undecided() == 0);
-        CHECK(tcp.cmq({"queue", "peek", "q"}).err == "cmq: \"q\" is empty\n");
+        CHECK(tcp.cmq({"queue", "peek", "q"}).with_status({4}).err == "cmq: \"q\" is empty\n");
     }
 
     TEST_CASE("cancel says how to take back an undecided transaction") {
@@ -293,13 +296,14 @@ TEST_SUITE("cli") {
         CHECK_MESSAGE(refused.err.ends_with("cmq transaction rollback q " + id + '\n'),
                       refused.err);
         CHECK(tcp.cmq({"transaction", "rollback", "q", id}).status == 0);
-        CHECK(tcp.cmq({"cancel", "q", id}).err.ends_with("(11070)\n"));
+        CHECK(tcp.cmq({"cancel", "q", id}).with_status({7}).err.ends_with("(11070)\n"));
     }
 
     TEST_CASE("a FIFO queue says why it refuses a transaction") {
         const TcpBroker tcp;
         REQUIRE(tcp.cmq({"queue", "create", "f", "--fifo"}).status == 0);
-        const auto sent = tcp.cmq({"send", "f", "x", "--group", "g", "--transaction"});
+        const auto sent =
+            tcp.cmq({"send", "f", "x", "--group", "g", "--transaction"}).with_status({7});
         CHECK_MESSAGE(sent.err.find("A FIFO queue does not support") != std::string::npos,
                       sent.err);
     }
@@ -311,7 +315,7 @@ TEST_SUITE("cli") {
         const auto id = sent.out.substr(0, sent.out.find('\n'));
         CHECK(tcp.cmq({"receive", "q", "--wait", "0s"}).status == 4);
         CHECK(tcp.cmq({"transaction", "commit", "q", id}).status == 0);
-        const auto again = tcp.cmq({"transaction", "rollback", "q", id});
+        const auto again = tcp.cmq({"transaction", "rollback", "q", id}).with_status({3});
         CHECK_MESSAGE(again.err.find("handled already") != std::string::npos, again.err);
         CHECK(tcp.cmq({"transaction", "commit", "q", "abc", "def"}).status == 2);
         const auto twice = tcp.cmq({"send", "q", "order", "--transaction"});
@@ -329,7 +333,8 @@ TEST_SUITE("cli") {
         CHECK(tcp.cmq({"transaction", "commit", "q", repeated}).status == 0);
         CHECK(tcp.cmq({"receive", "q"}).out == "order\n");
         CHECK(tcp.cmq(named).out == repeated + '\n');  // it was committed
-        const auto both = tcp.cmq({"send", "q", "x", "--transaction", "--delay", "1s"});
+        const auto both =
+            tcp.cmq({"send", "q", "x", "--transaction", "--delay", "1s"}).with_status({2});
         CHECK_MESSAGE(both.err.find("give --delay or --transaction") != std::string::npos,
                       both.err);
         CHECK(tcp.cmq({"receive", "q"}).out == "order\n");
@@ -420,6 +425,7 @@ TEST_SUITE("cli") {
         const auto beside = [&](const std::string& endpoint) {
             return tcp
                 .cmq({"doctor", "-o", "table", "--endpoint", tcp.broker.https() + ',' + endpoint})
+                .with_status({0, 1})
                 .out;
         };
         CHECK(beside(tcp.endpoint()) == "nothing is wrong\n");
@@ -436,7 +442,7 @@ TEST_SUITE("cli") {
         const Broker other;
         const auto says = [&](Words words, const std::string& text) {
             words.insert(words.begin(), {"doctor", "--endpoint"});
-            const auto said = tcp.cmq(words).out;
+            const auto said = tcp.cmq(words).with_status({1}).out;
             CHECK_MESSAGE(said.find(text) != said.npos, said);
         };
         const auto good = tcp.broker.http() + ',';
@@ -462,7 +468,7 @@ TEST_SUITE("cli") {
         const TcpBroker tcp;
         for (const std::string command : {"health", "doctor", "events"}) {
             CAPTURE(command);
-            const auto refused = tcp.cmq({command});
+            const auto refused = tcp.cmq({command}).with_status({1, 2});
             CHECK((refused.out + refused.err).find("does not speak HTTP") != std::string::npos);
             CHECK(tcp.cmq({command, "--help"}).out.find("tcp") == std::string::npos);
             CHECK_FALSE(offers_tcp(command));

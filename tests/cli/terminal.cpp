@@ -83,9 +83,10 @@ TEST_SUITE("cli") {
         });
         auto options = broker().options();
         options.environment["CMQ_ENDPOINT"] = stranger.url();
-        const auto refused = run({cmq_binary(), "queue", "purge", "q", "--yes"}, options);
+        const auto refused =
+            run({cmq_binary(), "queue", "purge", "q", "--yes"}, options).with_status({2});
         CHECK(refused.err.find("\\x1b]0;owned\\x07") != std::string::npos);
-        const auto sent = run({cmq_binary(), "send", "q", "x"}, options);
+        const auto sent = run({cmq_binary(), "send", "q", "x"}, options).with_status({12});
         CHECK(sent.err.find("control characters") != std::string::npos);
         CHECK((refused.err + sent.err + sent.out).find('\x1b') == std::string::npos);
     }

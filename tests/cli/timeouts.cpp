@@ -118,7 +118,7 @@ TEST_SUITE("cli") {
         const auto received = broker().cmq(
             {"receive", "late", "--follow", "--timeout", "2s", "--", "sh", "-c", "sleep 3; cat"});
         CHECK(received.status == 5);
-        CHECK(received.out == "1");
+        CHECK(received.out == "1\n");
         CHECK(broker().cmq({"receive", "late", "--drain"}).out == "2\n");
     }
 }

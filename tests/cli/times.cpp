@@ -44,7 +44,7 @@ TEST_SUITE("cli") {
         }
         for (const auto* time : {"2025-11-23 18:30:00 UTC", "2025-11-23T19:30+01:00", "1763922600"})
             for (const auto& words : commands_at(time)) {
-                const auto err = own.cmq(words).err;
+                const auto err = own.cmq(words).with_status({2, 3}).err;
                 INFO(words[0], ": ", err);
                 for (const auto* part : {"TZ", "is not a time", "a date alone"})
                     CHECK_FALSE(has(err, part));
@@ -71,7 +71,7 @@ TEST_SUITE("cli") {
             for (const auto* part : {"TZ=", zone, "a name from tzdata"})
                 check_told(told({{"TZ", zone}}), 2, part);
         }
-        CHECK_FALSE(has(told({{"TZ", "\x1b[2J"}}).err, "\x1b"));
+        CHECK_FALSE(has(told({{"TZ", "\x1b[2J"}}).with_status({2}).err, "\x1b"));
         for (const auto* zone : {"Asia/Shanghai", ":Asia/Shanghai", "Etc/GMT-8"}) {
             CHECK(good(told({{"TZ", zone}})).err ==
                   "cmq: --at: \"2025-11-23 09:00\" is 2025-11-23T01:00:00.000Z\n");
@@ -96,7 +96,7 @@ TEST_SUITE("cli") {
             return own.cmq({"apply", file, "--save-secrets", (own.directory() / "keys").string()});
         };
         for (const auto* local : {"2090-01-31T12:00", "tomorrow"})
-            CHECK(has(apply(local).err, "is not a time"));
+            CHECK(has(apply(local).with_status({2}).err, "is not a time"));
         good(apply("2090-01-31 12:00:00 UTC"));
         CHECK(has(good(own.cmq({"key", "list", "-o", "json"})).out, "2090-01-31T12:00:00"));
     }
@@ -118,7 +118,8 @@ TEST_SUITE("cli") {
         CHECK(has(good(own.cmq({"rewind", "q", "--to", "oldest"})).out, "1 message came back"));
         good(own.cmq({"queue", "set", "q", "--rewind", "15d"}));
         CHECK(good(own.cmq({"receive", "q"})).out == "kept\n");
-        CHECK(has(good(own.cmq({"rewind", "q", "--to", "yesterday"})).out, "1 message came back"));
+        CHECK(has(own.cmq({"rewind", "q", "--to", "yesterday"}).with_status({10}).out,
+                  "1 message came back"));
     }
 
     SCENARIO("options take local times, and refuse those that daylight saving makes unclear") {

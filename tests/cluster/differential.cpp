@@ -46,7 +46,9 @@ struct SplitCluster {
         person.await_end("split-waits");
     }
 
-    support::Outcome run(const std::string& line) const { return shards.cmq_at(0, words_in(line)); }
+    support::Outcome run(const std::string& line).with_status({1}) const {
+        return shards.cmq_at(0, words_in(line));
+    }
     std::string out(const std::string& line) const { return good(run(line)).out; }
     Json json(const std::string& line) const { return Json::parse(out(line + " -o json")); }
     void await_output(const std::string& line, const std::string& expected) const {

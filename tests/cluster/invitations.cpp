@@ -147,7 +147,7 @@ TEST_SUITE("cluster") {
 
         const auto spare = cluster.spare();
         for (const auto node : cluster.nodes_of(1)) cluster.nodes().kill(node);
-        const auto alone = cluster.cmq_at(spare, {"cluster", "status"});
+        const auto alone = cluster.cmq_at(spare, {"cluster", "status"}).with_status({12});
         CHECK_MESSAGE(has(alone.err, "has no leader"), alone.err);
     }
 }

@@ -140,11 +140,12 @@ fs::path back_up_under_load(const Shards& shards, History& history) {
 
 void check_refusals(const Shards& shards, const fs::path& backup) {
     const auto data = shards.nodes().directory() / "refused";
-    const auto one =
-        shards.cmq({"restore", (backup / "shard-2").string(), "--data", data.string()});
+    const auto one = shards.cmq({"restore", (backup / "shard-2").string(), "--data", data.string()})
+                         .with_status({2});
     CHECK_MESSAGE(one.err.find("is one shard of a backup") != std::string::npos, one.err);
     fs::rename(backup / "shard-2", backup / "aside");
-    const auto half = shards.cmq({"restore", backup.string(), "--data", data.string()});
+    const auto half =
+        shards.cmq({"restore", backup.string(), "--data", data.string()}).with_status({1});
     CHECK_MESSAGE(half.err.find("it lacks shard-2") != std::string::npos, half.err);
     CHECK(shards.cmq({"verify", backup.string()}).status == 1);
     fs::rename(backup / "aside", backup / "shard-2");

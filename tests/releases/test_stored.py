@@ -82,8 +82,10 @@ def differences(old, new, path, slack):
         yield f"{path}: was {str(old)[:300]}, is {str(new)[:300]}"
 
 
-def repaired(shown, lost="0"):
+def repaired(shown, version, lost="0"):
     """e75e2e40 lost maxQueryCount in checkpoints. A later format puts the default in its place."""
+    if version >= objects.FORMAT_20:
+        return shown
     return json.loads(re.sub(f'"maxQueryCount": {lost}', f'"maxQueryCount": {DEFAULT_MAX_QUERIES}', json.dumps(shown)))
 
 
@@ -148,7 +150,7 @@ def lead_with_new_nodes(cluster):
 
 def compare_nodes(cmq, expected):
     version, kept = expected["format"], expected["kept"]
-    shown = with_outboxes(repaired(expected["shown"]), kept, version)
+    shown = with_outboxes(repaired(expected["shown"], version), kept, version)
     nodes = nodes_of(version)
     cluster = Cluster(cmq)
     cluster.start(*nodes[:2], *nodes[3:])  # The missing node keeps the newest format out of force.
@@ -179,7 +181,7 @@ def compare_alone(cmq, expected):
     cluster = Cluster(cmq)
     cluster.start(*survivors)
     await_repair(cluster.api, expected["format"])
-    yield with_outboxes(repaired(expected["shown"]), kept, version), cluster.show(kept, version), "alone"
+    yield with_outboxes(repaired(expected["shown"], version), kept, version), cluster.show(kept, version), "alone"
     cluster.kill()
 
 
@@ -215,7 +217,7 @@ def compare_backup(cmq, expected):
     await_repair(cluster.api, expected["format"])
     # A backup has no traces. All of it is in a checkpoint, so e75e2e40 lost every maxQueryCount.
     shown = {asked: answer for asked, answer in expected["shown"].items() if not asked.startswith("QueryMessageTrace")}
-    shown = repaired(shown, lost=r"\d+") if expected["format"] == LOSSY_FORMAT else shown
+    shown = repaired(shown, LOSSY_FORMAT, lost=r"\d+") if expected["format"] == LOSSY_FORMAT else shown
     shown = with_outboxes(shown, expected["kept"], expected["format"])
     yield shown, cluster.show(expected["kept"], expected["format"]), "restored"
     if "resumed" in expected:

@@ -51,7 +51,8 @@ COMPLETED = {
     "cmq send --results": "cmq send QUEUE x --ticket daily --results --detach",
     "cmq serve --dev": "cmq serve --dev --listen localhost --background --data own --port 0 --port-file own.json; "
                        "cmq stop --data own",
-    "cmq serve --dev --background": "cmq serve --dev --background --data own --port 0 && exit 1 || [ $? = 7 ]",
+    "cmq serve --dev --background":
+        "CMQ_ENDPOINT=https://127.0.0.1:1 cmq serve --dev --background --data own --port 0 && exit 1 || [ $? = 7 ]",
     "cmq subscription set --tag ''": "cmq subscription set TOPIC NAME --tag '' && exit 1 || [ $? = 2 ]",
 }
 

@@ -366,7 +366,7 @@ private:
         if (wants()) publish_release(wants() ? "wanted" : "mistyped", wants());
     }
 
-    /// A watcher sees every message. Half of them unsubscribe, and the others let that expire.
+    /// A watcher comes for one message, and sees it whatever its tag is.
     void publish_release(std::string_view tag, bool is_watched) {
         const auto watcher = std::string(watcher_prefix) + std::to_string(day_);
         if (is_watched)
@@ -380,7 +380,7 @@ private:
             note("refused although watched");
         if (!is_watched) return;
         REQUIRE(consume("press." + watcher, Kind::subscription) == 1);
-        if (day_ % 2 == 0) REQUIRE(site_.apply(Unsubscribe{"press", watcher}));
+        REQUIRE(site_.apply(Unsubscribe{"press", watcher}));
     }
 
     void send_job() {

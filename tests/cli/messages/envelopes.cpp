@@ -83,7 +83,8 @@ TEST_SUITE("cli") {
                                    "--unique-by", "/Message/big", "--order-by", "/Message/card"}));
         CHECK(pay.is_met_silently({"--none", "--match", "/Message/big == 100000000000000000000"}));
         CHECK(pay.expect({"--none", "--match", "/Message/card exists"}).status == 11);
-        CHECK(has(pay.expect({"--unique-by", "/Message/card"}).err, "/Message/card is 2, as in"));
+        CHECK(has(pay.expect({"--unique-by", "/Message/card"}).with_status({11}).err,
+                  "/Message/card is 2, as in"));
         const auto found = pay.good({"queue", "peek", "wrapped", "--match", "/Message/card == 1"});
         CHECK(std::ranges::count(found.out, '\n') == 1);
 

@@ -206,7 +206,7 @@ TEST_SUITE("cli") {
         REQUIRE(broker().cmq({"queue", "create", "lost"}).status == 0);
         const Tasks tasks("1\n2\n", {"--max-receives", "2", "--dead-letter", "lost"});
         const auto failed = [&](const Words& options) {
-            return tasks.exec(options, {"false"}).err;
+            return tasks.exec(options, {"false"}).with_status({1}).err;
         };
         const auto says = [](const std::string& text, std::string_view part) {
             CHECK_MESSAGE(text.find(part) != std::string::npos, text);

@@ -179,7 +179,8 @@ TEST_SUITE("cli") {
             CHECK(outcome.status == 2);
             CHECK(has(outcome.err, one.second));
         }
-        CHECK(has(worker.receive("--colsep , -- echo").err, "--colsep needs --replace"));
+        CHECK(has(worker.receive("--colsep , -- echo").with_status({2}).err,
+                  "--colsep needs --replace"));
         CHECK(worker.receive("-o template={receives}").out == "1\n");
     }
 
@@ -247,7 +248,7 @@ TEST_SUITE("cli") {
         CHECK(kept.status == 1);
         CHECK(kept.out.empty());
         CHECK(count(kept.err, "add --csv") == 2);
-        CHECK(has(worker.receive("--csv -- echo").err, "--csv needs --replace"));
+        CHECK(has(worker.receive("--csv -- echo").with_status({2}).err, "--csv needs --replace"));
     }
 
     TEST_CASE("a shell script whose $1 would be empty is refused, and the printed line works") {
@@ -274,7 +275,8 @@ TEST_SUITE("cli") {
             CHECK(has(refused.err, "write: " + line.second + '\n'));
             CHECK(has(refused.out, "./out/north\n./out/south\n"));
         }
-        CHECK(has(worker.receive(R"(-- sh -c 'cat "$@"')").err, "remove the unused $1 or $@"));
+        CHECK(has(worker.receive(R"(-- sh -c 'cat "$@"')").with_status({2}).err,
+                  "remove the unused $1 or $@"));
         const auto removed = good(remove("--arg " + shell + " sh {}"));
         CHECK(has(removed.out, "./out\n./out/south\n"));
         CHECK(removed.err.empty());

@@ -241,7 +241,7 @@ TEST_SUITE("cli") {
         good({"subscribe", "events", "audit"});
         good({"publish", "events", "bad"});
         const Words options{"--until-empty", "--dead-letter-exit", "65"};
-        CHECK(has(run_jobs("events.audit", options, "exit 65").err,
+        CHECK(has(run_jobs("events.audit", options, "exit 65").with_status({2}).err,
                   "cmq subscription set events audit --dead-letter"));
         good({"subscription", "set", "events", "audit", "--dead-letter", "events-dead",
               "--max-receives", "5"});
@@ -511,7 +511,8 @@ TEST_SUITE("cli") {
         good({"send", "halted", "--lines", "--results", "--ticket=t", "--detach", "--halt=1"},
              numbered_lines(6));
         run_jobs("halted", {"--until-empty", "--parallel=4"},
-                 "echo >> begun; retry '[ $(wc -l < begun) = 4 ]'; echo broken >&2; false");
+                 "echo >> begun; retry '[ $(wc -l < begun) = 4 ]'; echo broken >&2; false")
+            .with_status({1});
         CHECK(counts_of("halted-dead") == "4 0 0\n");
         CHECK(count(good({"queue", "peek", "halted-dead", "-o", "ndjson"}).out, "broken") == 4);
         CHECK(broker()
@@ -550,7 +551,7 @@ TEST_SUITE("cli") {
     TEST_CASE("a worker counts only the messages for which the dead-letter queue had room") {
         create_jobs("overflow", numbered_lines(110), "1");
         good({"queue", "set", "overflow-dead", "--max-messages=2"});
-        check_said(run_jobs("overflow", {"--drain"}, "false"),
+        check_said(run_jobs("overflow", {"--drain"}, "false").with_status({1}),
                    R"(2 moved to "overflow-dead", 108 stayed because the dead-letter queue)");
         CHECK(counts_of("overflow") == "108 0 0\n");
     }
@@ -575,7 +576,8 @@ TEST_SUITE("cli") {
         good({"queue", "create", "rejoined", "--results=on", "--dead-letter=rejoined-dead",
               "--max-receives=1"});
         good({"send", "rejoined", "--lines", "--results", "--ticket=batch", "--detach"}, "job\n");
-        check_said(run_jobs("rejoined", {}, "false"), R"(moved to "rejoined-dead")");
+        check_said(run_jobs("rejoined", {}, "false").with_status({1}),
+                   R"(moved to "rejoined-dead")");
         good({"queue", "redrive", "rejoined-dead"});
         CHECK(good(run_jobs("rejoined", {}, "echo fixed")).out == "fixed\n");
         CHECK(good({"results", "rejoined", "batch"}).out == "fixed\n");
@@ -653,7 +655,8 @@ TEST_SUITE("cli") {
             good({"queue", "set", queue + "-dead", "--max-messages", "1"});
             good({"send", queue + "-dead", "earlier"});
             const auto worked =
-                run_jobs(queue, {"--dead-letter-exit=65"}, queue == "final" ? "exit 65" : "exit 1");
+                run_jobs(queue, {"--dead-letter-exit=65"}, queue == "final" ? "exit 65" : "exit 1")
+                    .with_status({1});
             check_said(worked, "the dead-letter queue \"" + queue + "-dead\" is full");
             CHECK_MESSAGE(!has(worked.err, "moved"), worked.err);
         }
@@ -720,7 +723,8 @@ TEST_SUITE("cli") {
     TEST_CASE("--log appends a line for each run") {
         create_jobs("logged", "true\nexit 3\nkill -9 $$\n", "2");
         for (int round = 0; round < 2; ++round)
-            run_jobs("logged", {"--drain", "--log=runs.ndjson"}, "eval \"$(cat)\"");
+            run_jobs("logged", {"--drain", "--log=runs.ndjson"}, "eval \"$(cat)\"")
+                .with_status({1, 10});
         std::ifstream log(job_file("runs.ndjson"));
         Words runs;
         for (std::string line; std::getline(log, line);) {
@@ -855,7 +859,8 @@ TEST_SUITE("cli") {
                 esac > /dev/null
             done)sh");
         const auto worked =
-            run_jobs("faulty", {"--runtime=lambda", "--until-empty", "--batch-size=1"}, script);
+            run_jobs("faulty", {"--runtime=lambda", "--until-empty", "--batch-size=1"}, script)
+                .with_status({10});
         check_said(worked, "7 of 9 messages failed");
         CHECK(count(worked.out, "started\n") == 4);
         CHECK(reasons_in("faulty-dead") ==
@@ -879,9 +884,10 @@ TEST_SUITE("cli") {
             ask "$at/" -d "Action=ChangeMessageVisibility&VisibilityTimeout=630&QueueUrl=$at/000000000000/$CMQ_QUEUE" \
                 --data-urlencode "ReceiptHandle=$(jq -r '.Records[0].receiptHandle' $event)";)sh";
         const auto fail_after = [](const std::string& script) {
-            return run_jobs(
-                "backing-off", {"--runtime=lambda"},
-                bootstrap("at=" + broker().http() + "; next;" + script + "post error {}; next"));
+            return run_jobs("backing-off", {"--runtime=lambda"},
+                            bootstrap("at=" + broker().http() + "; next;" + script +
+                                      "post error {}; next"))
+                .with_status({1});
         };
         create_jobs("backing-off", "a\n", "9");
         check_said(fail_after(hide), "retry in 10m");
@@ -908,12 +914,13 @@ TEST_SUITE("cli") {
         create_jobs("timed", "a\n", "3");
         good({"queue", "set", "timed", "--visibility-timeout", "90m"});
         const auto script = bootstrap("next; post error {}; next");
-        check_said(run_jobs("timed", {"--runtime=lambda", "--lambda-timing"}, script),
-                   "retry in 1h");
-        good({"send", "timed", "b"});
         check_said(
-            run_jobs("timed", {"--runtime=lambda", "--lambda-timing", "--sns-event"}, script),
-            "retry in 1m)");
+            run_jobs("timed", {"--runtime=lambda", "--lambda-timing"}, script).with_status({1}),
+            "retry in 1h");
+        good({"send", "timed", "b"});
+        check_said(run_jobs("timed", {"--runtime=lambda", "--lambda-timing", "--sns-event"}, script)
+                       .with_status({1}),
+                   "retry in 1m)");
         CHECK(counts_of("timed") == "0 0 2\n");
     }
 
@@ -921,7 +928,8 @@ TEST_SUITE("cli") {
         create_jobs("slow-function", "a\n", "2");
         const auto worked =
             run_jobs("slow-function", {"--runtime=scf", "--until-empty", "--job-timeout=100ms"},
-                     bootstrap("sleep 0.2; echo started; next; sleep 600"));
+                     bootstrap("sleep 0.2; echo started; next; sleep 600"))
+                .with_status({1});
         CHECK(worked.out == "started\nstarted\n");
         CHECK(reasons_in("slow-function-dead") == "a: timeout after 100ms\n");
     }
@@ -933,9 +941,10 @@ TEST_SUITE("cli") {
                      bootstrap(R"(ask -d 'no handler' "$api/init/error"; sleep 600)"));
         CHECK(broken.status == 1);
         check_said(broken, "sh failed to start: no handler");
-        check_said(run_jobs("cold", {"--runtime=lambda"}, "true"),
+        check_said(run_jobs("cold", {"--runtime=lambda"}, "true").with_status({1}),
                    "sh exited with 0 without asking");
-        check_said(run_jobs("cold", {"--runtime=scf"}, "exit 3"), "/runtime/init/ready");
+        check_said(run_jobs("cold", {"--runtime=scf"}, "exit 3").with_status({1}),
+                   "/runtime/init/ready");
 
         const auto script = bootstrap("while next; do echo $$; post response {} > /dev/null; done");
         Process worker(worker_words("cold", {"--runtime=lambda", "--follow"}, script),
@@ -998,8 +1007,9 @@ TEST_SUITE("cli") {
             if [ "$body" = cat ]; then post response 'any text'; else post error 'no cat'; fi)sh");
         CHECK(good(run_jobs("photos.resize", {"--runtime=scf"}, script)).out ==
               "topic|photos|resize|cat|a,b\n1024\n900000\n200\n");
-        CHECK(run_jobs("uploads", {"--runtime=scf", "--job-timeout=1h"}, script).out ==
-              "queue|uploads||dog|\n1024\n3600000\n200\n");
+        CHECK(run_jobs("uploads", {"--runtime=scf", "--job-timeout=1h"}, script)
+                  .with_status({1})
+                  .out == "queue|uploads||dog|\n1024\n3600000\n200\n");
         CHECK(reasons_in("uploads-dead") == "dog: no cat\n");
     }
 
@@ -1042,7 +1052,8 @@ TEST_SUITE("cli") {
         check_said(broker().cmq({"retry", "plain"}).with_status({2}),
                    "did you mean \"queue redrive\"");
         CHECK(run_jobs("plain", {"--output-to=missing"}, "true").status == 3);
-        check_said(run_jobs("plain", {"--log=missing/runs"}, "true"), "cannot open missing/runs");
+        check_said(run_jobs("plain", {"--log=missing/runs"}, "true").with_status({1}),
+                   "cannot open missing/runs");
         CHECK(good({"receive", "plain", "-o", "template={receives}"}).out == "1\n");
     }
 }

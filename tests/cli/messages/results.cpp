@@ -95,7 +95,7 @@ TEST_SUITE("cli") {
         create("failing", {"--max-message-size", "1KiB"});
         const auto sender = start_sender("failing", "echo half; echo why >&2; exit 3\nseq 999\n",
                                          {"--attempts", "2", "-o", "json"});
-        work("failing");
+        work("failing").with_status({10});
         const auto ended = sender->finish();
         CHECK(ended.status == 1);
         CHECK_MESSAGE(has(ended.err, "exit 3) failed after 2 attempts: exit status 3\nwhy\n"),
@@ -113,7 +113,7 @@ TEST_SUITE("cli") {
         create("dying", {"--dead-letter", "dead", "--max-receives", "1"});
         const auto ticket = interrupt(
             *start_sender("dying", "echo why >&2; exit 3\nprintf $CMQ_MESSAGE_RECEIVES\n"));
-        work("dying");
+        work("dying").with_status({10});
         CHECK(first_of("dead", "dead_letter_stderr") == "why\n");
         good({"rewind", "dying", "--to", "30m"});
         CHECK(work("dying").out == "2");
@@ -295,7 +295,7 @@ TEST_SUITE("cli") {
                    "--attempts=1", "--ticket=t", "--detach", "--halt=1"};
         const std::string steps = "false\necho removed\n";
         const auto report = [](int status, const std::string& part) {
-            work("steps.fifo");
+            work("steps.fifo").with_status({1, 10});
             return failing({"results", "steps.fifo", "t"}, status, part);
         };
         good(send, steps);
@@ -318,10 +318,10 @@ TEST_SUITE("cli") {
         create("typed", {"--dead-letter=typos", "--max-receives=1"});
         const Words send{"send", "typed", "ehco a", "--results", "--ticket=t", "--detach"};
         good(send);
-        work("typed");
+        work("typed").with_status({1});
         CHECK(has(good({"results", "typed", "t", "--retry", "--detach"}).err,
                   "retrying 1 job; removed 1 dead letter\n"));
-        work("typed");
+        work("typed").with_status({1});
         good({"edit", "typos", first_of("typos", "id"), "echo a"});
         CHECK(good({"queue", "redrive", "typos"}).out == "moved 1 message\n");
         CHECK(work("typed").out == "a\n");
@@ -373,7 +373,7 @@ TEST_SUITE("cli") {
         CHECK(send("echo 1\nfalse\n", {"--rerun", "--timeout=1s"}).status == 5);
         CHECK(send("echo 2\n", {"--rerun"}).status == 7);
         CHECK(tickets() == "0 0 2\n");
-        work("nights");
+        work("nights").with_status({10});
         CHECK(tickets() == "1 1 0\n");
         const auto refused = send("echo 2\n", {});
         CHECK(refused.status == 7);
@@ -410,7 +410,7 @@ TEST_SUITE("cli") {
         good({"send", "sifted", "--lines", "--ticket=t", "--attempts=1", "--detach"},
              "echo a\nexit 3\necho c\nexit 4\n");
         good({"send", "sifted", "echo fine", "--ticket=fine", "--detach"});
-        work("sifted");
+        work("sifted").with_status({10});
         CHECK(failing({"results", "sifted", "t", "--failed", "-o", "template={input}"}, 10,
                       "2 of 4") == "exit 3\nexit 4\n");
         const auto listed = failing({"results", "sifted", "t", "--failed", "-o", "json"}, 10, "");

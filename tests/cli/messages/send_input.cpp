@@ -42,7 +42,7 @@ struct Queue {
 
     /// Receives all messages. Their bodies must not contain NUL.
     Texts bodies() const {
-        std::istringstream all(cmq({"receive", "--drain", "--null"}).out);
+        std::istringstream all(cmq({"receive", "--drain", "--null"}).with_status({4}).out);
         Texts texts;
         for (std::string one; std::getline(all, one, '\0');) texts.push_back(one);
         return texts;
@@ -207,7 +207,7 @@ TEST_SUITE("cli") {
     TEST_CASE("escape sequences in the input do not reach the terminal") {
         const Queue queue;
         const auto line = R"({"body":"a","\u001b]0;title\u0007":1})"s + '\n';
-        const auto refused = queue.cmq({"import"}, line + line);
+        const auto refused = queue.cmq({"import"}, line + line).with_status({2});
         CHECK_MESSAGE(has(refused.err, R"("\x1b]0;title\x07" is not body)"), refused.err);
         CHECK_FALSE(has(refused.err, "\x1b"));
 

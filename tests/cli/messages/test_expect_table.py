@@ -11,6 +11,9 @@ import shlex
 
 import pytest
 
+from broker import Broker
+from process import Command
+
 MET, REFUSED, UNMET = 0, 2, 11
 ROWS = {
     "count": ({"count": 3}, {"numbers": [1, 2]}),
@@ -23,7 +26,7 @@ ROWS = {
     "ends_empty": ({"ends_empty": True}, {"is_drained": False}),
     "within": ({"within": "150ms"}, {"is_silent": True}),
     "settle": ({"settle": "50ms", "exactly": 3}, {"late_extra": True}),
-    "advance": ({"advance": "2h", "count": 3}, {"age": "3h"}),
+    "advance": ({"advance": "1h", "count": 3}, {"minutes": 70}),
     "topic": ({"topic": "t"}, {"is_silent": True}),
     "tag": ({"topic": "t", "tag": "red"}, {"label": "blue"}),
     "binding_key": ({"topic": "t", "binding_key": "red"}, {"label": "blue"}),
@@ -52,18 +55,23 @@ def is_refused(keys, is_strict):
 
 
 def script_of(keys, numbers=(1, 2, 3), type="paid", extra=False, repeats_id=False, is_silent=None, is_drained=True,
-              late_extra=False, age="1h", label="red"):
+              late_extra=False, minutes=50, label="red"):
     """Returns the program under test."""
-    def sending(*numbers):
-        lines = [json.dumps({"seq": number, "id": number % 2 if repeats_id else number, "type": type})
-                 for number in numbers]
-        return f"printf '%s\\n' {shlex.join(lines)} | $CMQ {way} --lines"
+    def bodies(*numbers):
+        return [json.dumps({"seq": number, "id": number % 2 if repeats_id else number, "type": type})
+                for number in numbers]
 
-    way = "send early" if "advance" in keys else "send q"
-    if "topic" in keys:
-        way = f"publish t --{'routing-key' if 'binding_key' in keys else 'tag'} {label}"
-    steps = [f"$CMQ queue set early --max-age {age} --dead-letter q"] if "advance" in keys else []
-    if not ("none" in keys if is_silent is None else is_silent):
+    def sending(*numbers):
+        way = "send q"
+        if "topic" in keys:
+            way = f"publish t --{'routing-key' if 'binding_key' in keys else 'tag'} {label}"
+        return f"printf '%s\\n' {shlex.join(bodies(*numbers))} | $CMQ {way} --lines"
+
+    steps = []
+    if "advance" in keys and not is_silent:
+        steps += [f"$CMQ schedule add s{at} --every {minutes + at}m --to q {shlex.quote(body)}"
+                  for at, body in enumerate(bodies(*numbers, *[4] * extra))]
+    elif not ("none" in keys if is_silent is None else is_silent):
         steps.append(sending(*numbers, *[4] * extra))
     if "ends_empty" in keys and is_drained:
         steps.append("{ $CMQ receive q --follow --timeout 1m & echo $! > worker; }")
@@ -73,15 +81,14 @@ def script_of(keys, numbers=(1, 2, 3), type="paid", extra=False, repeats_id=Fals
 
 
 def status_of(cmq, keys, in_file, is_strict, **changes):
-    cmq("reset")
-    seed = {"queues": {"q": {}, "early": {}}}
+    seed = {"queues": {"q": {}}}
     if "topic" in keys:
         routed = {"by_routing_key": True} if "binding_key" in keys else {}
         kept = {"binding_key": "#"} if routed else {}
         seed = {"topics": {"t": {**routed, "subscriptions": {"kept": kept}}}}
     cmq("apply", "-", stdin=json.dumps(seed))
     if changes.get("late_extra"):
-        keys = {**keys, "settle": "1m"}  # The extra message ends this wait.
+        keys = {**keys, "settle": "4s" if is_strict else "1m"}  # Only strict mode waits beyond the extra message.
     if "advance" in keys and not is_strict:
         keys = {**keys, "within": "500ms" if changes else "1m"}  # Here it also limits the steps of the clock.
     if in_file:
@@ -98,16 +105,20 @@ def status_of(cmq, keys, in_file, is_strict, **changes):
     return done.returncode, done.stderr
 
 
+@pytest.mark.concurrent(at_most=4)
 @pytest.mark.parametrize("is_strict", [False, True], ids=["plain", "strict"])
 @pytest.mark.parametrize("in_file", [False, True], ids=["options", "file"])
 @pytest.mark.parametrize("rows", CASES, ids="+".join)
-def test_a_sound_run_passes_and_each_violation_fails(file_broker, rows, in_file, is_strict):
-    cmq, keys = file_broker.cmq, keys_of(rows)
-    status, errors = status_of(cmq, keys, in_file, is_strict)
-    assert status == (REFUSED if is_refused(keys, is_strict) else MET), errors
-    for row in rows if status == MET else ():
-        status, errors = status_of(cmq, keys, in_file, is_strict, **ROWS[row][1])
-        assert status == UNMET, (row, errors)
+def test_a_sound_run_passes_and_each_violation_fails(rows, in_file, is_strict):
+    with Command() as cmq:
+        Broker(cmq).use()
+        keys = keys_of(rows)
+        status, errors = status_of(cmq, keys, in_file, is_strict)
+        assert status == (REFUSED if is_refused(keys, is_strict) else MET), errors
+        for row in rows if status == MET else ():
+            cmq("reset")
+            status, errors = status_of(cmq, keys, in_file, is_strict, **ROWS[row][1])
+            assert status == UNMET, (row, errors)
 
 
 def test_every_option_has_a_row(cmq):

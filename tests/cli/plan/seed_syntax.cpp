@@ -139,7 +139,8 @@ TEST_SUITE("cli") {
                    {"tag: [paid, 'a, b', '$US', $5]", ""}})
             check_refusal(applied(filtered("planned", filter), {"--diff"}), said);
         check_warning(applied(filtered("planned", "tag: $REGION"), {"--diff"}), "write ${NAME}");
-        CHECK(has(applied(filtered("planned", "tag: ['${R}']"), {"--diff"}).out, R"(["${R}"])"));
+        CHECK(has(applied(filtered("planned", "tag: ['${R}']"), {"--diff"}).with_status({11}).out,
+                  R"(["${R}"])"));
         check_refusal(applied(filtered("planned", "tag: ${R}"), {"--diff", "--var=R=a,b"}),
                       "write [a, b]");
         const std::string queue = "queues:\n  planned:\n    messages:\n    - ";
@@ -233,6 +234,7 @@ TEST_SUITE("cli") {
             return OnCall{}
                 .shell("umask 077; cd '" + files.path().string() +
                        "'; export HOME=$PWD XDG_CONFIG_HOME=$PWD\n" + script)
+                .with_status({0, 2, 3})
                 .err;
         };
         const auto server = shell(R"(

@@ -198,7 +198,8 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
         CHECK(other.apply(file, {"--diff", "--prune"}).status == 0);
 
         other.out({"queue", "set", "orders", "--max-queries", "3"});
-        CHECK(other.apply(file, {"--diff"}).out == "~ queue orders\n    max_queries: 3 -> 2\n");
+        CHECK(other.apply(file, {"--diff"}).with_status({11}).out ==
+              "~ queue orders\n    max_queries: 3 -> 2\n");
         CHECK(other.cmq({"queue", "create", "orders", "--max-queries", "2"}).status == 7);
         CHECK(other.cmq({"queue", "create", "q.fifo", "--max-queries", "2"}).status == 2);
         REQUIRE(other.apply("schedules: {night: {every: 2d}}").status == 0);
@@ -212,7 +213,7 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
         const Seeded own;
         REQUIRE(own.apply(with_schedule("to: fresh, body: a, every: 1d")).status == 0);
         CHECK(own.apply("queues: {fresh: {}}", {"--prune", "--yes"}).out == "unchanged fresh\n");
-        CHECK(has(own.apply("schedules: {tick: {}}", {"--prune", "--yes"}).err,
+        CHECK(has(own.apply("schedules: {tick: {}}", {"--prune", "--yes"}).with_status({2}).err,
                   "queue \"fresh\", which the file does not name"));
         CHECK(own.apply("queues: {fresh: {}}\nschedules: {}", {"--prune", "--yes"}).out ==
               "unchanged fresh\ndeleted tick\n");
@@ -223,8 +224,9 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
         REQUIRE(own.apply("queues: {stays: {}, goes: {messages: [a]}}").status == 0);
         own.out({"send", "goes", "--transaction", "b"});
         const std::string line = "- queue goes with 1 message and 1 undecided transaction\n";
-        CHECK(own.apply("queues: {stays: {}}", {"--prune", "--diff"}).out == line);
-        CHECK(has(own.apply("queues: {stays: {}}", {"--prune"}).err, line));
+        CHECK(own.apply("queues: {stays: {}}", {"--prune", "--diff"}).with_status({11}).out ==
+              line);
+        CHECK(has(own.apply("queues: {stays: {}}", {"--prune"}).with_status({2}).err, line));
         CHECK(own.apply("queues: {stays: {}}", {"--prune", "--yes"}).err ==
               "cmq: deleted 1 undecided transaction with goes\n");
     }

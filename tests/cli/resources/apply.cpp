@@ -230,7 +230,7 @@ TEST_SUITE("cli") {
         CHECK_MESSAGE(has(shown.err, "cmq: 4 differences; to apply: cmq apply "), shown.err);
         CHECK(own.names("queue").size() == std::string("orders\nold\n").size());
 
-        const auto colored = own.apply(wanted, {"--diff", "--color", "always"});
+        const auto colored = own.apply(wanted, {"--diff", "--color", "always"}).with_status({11});
         CHECK_MESSAGE(has(colored.out, "\x1b[32m+ queue fresh\x1b[0m\n"), colored.out);
 
         REQUIRE(own.apply(wanted).status == 0);
@@ -397,9 +397,11 @@ TEST_SUITE("cli") {
               "unchanged namespace team\ndeleted key team/app\n");
         CHECK(good(own.apply("namespaces: {default: {keys: {}}}", {"--prune", "--yes"})).out ==
               "unchanged namespace default\n");
-        CHECK(has(own.apply(file, {"--save-secrets", folder}).err, "app.key is from another key"));
+        CHECK(has(own.apply(file, {"--save-secrets", folder}).with_status({7}).err,
+                  "app.key is from another key"));
         own.home.write("boss.key", "another-made-up-key");
-        CHECK(has(own.apply(file, {"--diff"}).err, "secret differs from secret_file"));
+        CHECK(has(own.apply(file, {"--diff"}).with_status({7}).err,
+                  "secret differs from secret_file"));
     }
 
     SCENARIO("a reset returns each namespace of the seed to it") {

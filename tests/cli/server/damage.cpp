@@ -468,7 +468,7 @@ TEST_SUITE("cli") {
                 REQUIRE(at < static_cast<std::streamoff>(fs::file_size(state)));
                 flip_bit(state, at);
                 const auto found =
-                    broker.cmq({"verify", broker.data().string()}).with_status({1}).out;
+                    broker.cmq({"verify", broker.data().string()}).with_status({0, 1}).out;
                 if (found.find(": row 3/1/") != std::string::npos) return at;
                 flip_bit(state, at);
             }
