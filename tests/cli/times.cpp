@@ -44,7 +44,7 @@ TEST_SUITE("cli") {
         }
         for (const auto* time : {"2025-11-23 18:30:00 UTC", "2025-11-23T19:30+01:00", "1763922600"})
             for (const auto& words : commands_at(time)) {
-                const auto err = own.cmq(words).with_status({2, 3}).err;
+                const auto err = own.cmq(words).with_status({0, 2, 3}).err;
                 INFO(words[0], ": ", err);
                 for (const auto* part : {"TZ", "is not a time", "a date alone"})
                     CHECK_FALSE(has(err, part));

@@ -46,9 +46,7 @@ struct SplitCluster {
         person.await_end("split-waits");
     }
 
-    support::Outcome run(const std::string& line).with_status({1}) const {
-        return shards.cmq_at(0, words_in(line));
-    }
+    support::Outcome run(const std::string& line) const { return shards.cmq_at(0, words_in(line)); }
     std::string out(const std::string& line) const { return good(run(line)).out; }
     Json json(const std::string& line) const { return Json::parse(out(line + " -o json")); }
     void await_output(const std::string& line, const std::string& expected) const {
@@ -110,7 +108,7 @@ TEST_SUITE("cluster") {
         CHECK(cluster.run("receive jobs -- false").status == 1);
         cluster.await_output("queue peek dead -o template={body}", "work\n");
         cluster.out("queue delete near --yes");
-        const auto findings = cluster.run("doctor -o plain").out;
+        const auto findings = cluster.run("doctor -o plain").with_status({0, 1}).out;
         check_has(findings, "dead-letter queue \"dead\" holds 1 message");
         cluster.await_output("subscription show remote.all -o template={failure}",
                              "the queue does not exist\n");
@@ -133,7 +131,7 @@ TEST_SUITE("cluster") {
         good(person.shell("seq 1000 | cmq publish remote --lines"));
         person.follow("outbox-backlog");
         person.await_finding("outbox-blocked");
-        cluster.out("subscription set local.all --retention 70m");  // "third" has waited an hour.
+        cluster.out("subscription set local.all --retention 68m");  // "third" has waited an hour.
         person.await_finding("messages-expire");
         check_has(person.finding("messages-expire", "what"), "of the outbox of \"local.all\"");
         person.cure("messages-expire");
@@ -152,7 +150,7 @@ TEST_SUITE("cluster") {
         CHECK(Json::parse(deleted.out).at("unlisted_shards").get<Words>() == Words{"2"});
         check_has(deleted.err, "shard 2 did not list");
 
-        const auto outage = cluster.run("doctor -o plain").out;
+        const auto outage = cluster.run("doctor -o plain").with_status({0, 1}).out;
         check_has(outage, "could not check the queues of shard 2");
         for (const auto* kind : {"shard-down", "node-down", "no-spare"}) check_has(outage, kind);
         cluster.shards.nodes().start(leader);

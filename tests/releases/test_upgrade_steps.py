@@ -39,6 +39,7 @@ COMPLETED = {
         "cmq rewind logged-orders --to oldest; cmq audit --action RestoreMessages | grep -q logged-orders",
     "cmq backup --follow": "cmq backup --follow copy --port 7890 > following.log 2>&1 & "
                            "until grep -q 'current as of' following.log; do kill -0 $!; sleep 0.1; done; kill -9 $!",
+    "cmq expect --order-by": "cmq with --queue q -- sh -c 'cmq send q [1]; cmq expect q --order-by /0'",
     "cmq expect --strict": "cmq with --queue q -- sh -c 'cmq send q x; cmq expect --strict q'",
     "cmq queue set --retention": "cmq queue set logged-orders --retention 15d",
     "cmq rewind --to TIME": "cmq rewind logged-orders --to TIME",

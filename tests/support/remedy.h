@@ -36,7 +36,9 @@ struct OnCall {
     /// Returns the remedy.
     std::string await_finding(const std::string& kind) const {
         std::string remedy;
-        await(kind, [&] { return !(remedy = finding(kind)).empty(); });
+        await(kind, [&] { return !(remedy = finding(kind)).empty(); }, {.seen = [this] {
+                  return shell("cmq doctor").with_status({0, 1}).out;
+              }});
         return remedy;
     }
 

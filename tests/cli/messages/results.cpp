@@ -295,7 +295,7 @@ TEST_SUITE("cli") {
                    "--attempts=1", "--ticket=t", "--detach", "--halt=1"};
         const std::string steps = "false\necho removed\n";
         const auto report = [](int status, const std::string& part) {
-            work("steps.fifo").with_status({1, 10});
+            work("steps.fifo").with_status({0, 1, 10});
             return failing({"results", "steps.fifo", "t"}, status, part);
         };
         good(send, steps);

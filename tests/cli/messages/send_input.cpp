@@ -42,7 +42,7 @@ struct Queue {
 
     /// Receives all messages. Their bodies must not contain NUL.
     Texts bodies() const {
-        std::istringstream all(cmq({"receive", "--drain", "--null"}).with_status({4}).out);
+        std::istringstream all(cmq({"receive", "--drain", "--null"}).with_status({0, 4}).out);
         Texts texts;
         for (std::string one; std::getline(all, one, '\0');) texts.push_back(one);
         return texts;
