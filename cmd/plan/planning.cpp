@@ -945,6 +945,8 @@ private:
                        [topic = topic.name, name = one.name](client::Client& client) {
                            return client.topics().unsubscribe(topic, name);
                        });
+                if (details.attributes.rewind > 0)
+                    last_.back().history = CMQ_TRY(client_.queue(name)).rewindable;
                 require_to_alter(last_.back(), topic.name, details);
             }
             if (stays) continue;
@@ -969,6 +971,7 @@ private:
                 "queue", queue.name, queue.undeleted(),
                 [name = queue.name](client::Client& client) { return client.delete_queue(name); });
             last_.back().undecided = queue.undecided;
+            last_.back().history = queue.rewindable;
             last_.back().loss = lost_results(queue.name, queue.attributes);
             require(last_.back(), broker::Verb::manage, queue.name);
         }

@@ -25,6 +25,7 @@ struct Step {
     std::function<Status(client::Client&)> run{};  // makes the change; empty if there is none
     std::string loses{};                           // what a removal loses, such as "3 messages"
     std::uint64_t undecided = 0;                   // open transactions lost if a queue is deleted
+    std::uint64_t history = 0;                     // rewindable messages that a deletion loses
     Words omitted{};        // non-default settings left alone, as the `cmq apply` file omits them
     Words hidden{};         // settings that could not be compared with the broker's
     broker::Usage adds{};   // what the step adds to the namespace's quota usage

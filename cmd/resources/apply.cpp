@@ -102,6 +102,7 @@ Words losses_in(const Steps& steps, const Consent& consent) {
         const auto deletion = name + "the deletion would drop ";
         if (!step.loss.empty()) all.push_back(name + step.loss);
         if (!step.loses.empty()) all.push_back(deletion + step.loses);
+        if (step.history > 0) all.push_back(deletion + counted(step.history, "rewindable message"));
         if (step.undecided > 0)
             all.push_back(deletion + counted(step.undecided, "undecided transaction"));
     }
@@ -366,7 +367,7 @@ private:
                                   secrets,
                                   Occasion::apply,
                                   consent.is_given(),
-                                  consent.guards_history(context)};
+                                  compares || consent.guards_history(context)};
         auto plan = CMQ_TRY(make_plan(context, wanted, options));
         Steps steps;
         for (const auto& part : plan)

@@ -142,7 +142,9 @@ void LoadCourse::give_up(Error error) {
 }
 
 void LoadCourse::met_foreign(std::string handle) {
-    give_up({Code::exists, "stopped at a message that is not from cmq bench, or was changed"});
+    give_up({Code::exists,
+             "stopped at a message that is not from cmq bench, or was changed; it stays in the "
+             "queue, as do those that the run has sent"});
     const std::lock_guard lock(mutex_);
     foreign_handles_.push_back(std::move(handle));
 }

@@ -82,12 +82,19 @@ public:
     }
 
     std::chrono::seconds lease() const { return lease_; }
-    /// Also after the deadline, or the queue would stay.
-    Status close() {
+    /// Also after the deadline, or the queue would stay. It stays if anybody else has sent to it.
+    Status close(const LoadOptions& options, const Result<LoadReport>& report) {
         if (created_.empty()) return {};
         if (auto& end = broker_.deadline)
             end = std::max(*end, std::chrono::steady_clock::now() + broker_.settle_time);
         auto client = CMQ_TRY(client::Client::open(broker_));
+        const auto queue = CMQ_TRY(client.queue(created_));
+        if (queue.undecided > 0 ||
+            (report && queue.sent > report->sent + report->unknown + report->refused))
+            return fail(Code::exists, '"' + created_ +
+                                          "\" was not deleted, because it has got "
+                                          "messages that are not from cmq bench");
+        if (!report && queue.undeleted() > 0) CMQ_TRY(check_first_messages(options, client));
         return client.delete_queue(created_);
     }
 
@@ -332,7 +339,7 @@ Result<LoadReport> run_load(const LoadOptions& given, const LoadWatcher& watcher
     auto report = measure(options, queue.lease(), watcher);
     // Somebody has sent to the queue, so it stays even if the run has created it.
     if (!report && report.error().code == Code::exists) return report;
-    const auto closed = queue.close();
+    const auto closed = queue.close(options, report);
     if (report && !closed) return tl::unexpected(closed.error());
     return report;
 }

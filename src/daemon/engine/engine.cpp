@@ -367,7 +367,7 @@ void Engine::Parts::state_loop() {
             if (ends) break;
             run(*std::move(work));
         }
-        const auto now = std::chrono::steady_clock::now();
+        const auto now = clock.steady();
         if (!writer.has_unwritten_track() || (now < track_due && !ends)) continue;
         writer.write_track();
         track_due = now + std::chrono::seconds{1};

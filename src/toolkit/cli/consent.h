@@ -24,13 +24,14 @@ Result<std::string> try_change(client::Client& client, const std::string& topic,
                                const std::string& name, const client::SubscribeOptions& options,
                                broker::LossCheck check);
 
-/// Returns whether a change sets a period that decides how long deleted messages are kept.
+/// Returns whether a change may shorten how long deleted messages are kept. A subscription with a
+/// target keeps none.
 inline bool sets_period(const std::string& /*queue*/, const broker::AttributeChanges& changes) {
     return changes.rewind || changes.retention;
 }
 inline bool sets_period(const std::string& /*topic*/, const std::string& /*name*/,
                         const client::SubscribeOptions& options) {
-    return options.attributes.rewind || options.attributes.retention;
+    return options.attributes.rewind || options.attributes.retention || !options.to.empty();
 }
 
 /// Returns `loss` in the past tense, for a change that has been made.

@@ -14,9 +14,9 @@
 #include <filesystem>
 #include <utility>
 
+#include "base/temporary_file.h"
 #include "base/text.h"
 #include "cli/interrupt.h"
-#include "cli/temporary_file.h"
 
 namespace cmq::cmd {
 namespace {

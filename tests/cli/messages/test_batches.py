@@ -177,6 +177,26 @@ def test_a_batch_refuses_the_variables_of_one_message(queue: Queue, variable: st
     assert queue.work(f'cat > "out{variable}"') == 0
 
 
+@pytest.mark.parametrize("script, status", [('echo "$1"', 2), ('echo "$1" "$2"', 0), ('for a; do echo $a $1; done', 0),
+                                            ('while [ "$1" ]; do shift; done', 0), ('echo "$@"', 0)])
+def test_a_batch_refuses_a_script_that_uses_only_its_first_argument(queue: Queue, script: str, status: int) -> None:
+    queue.send("a", "b")
+    assert queue.work(script, "--batch-size=2", "--arg") == status
+    assert queue.counts() == [status, 0]
+
+
+def test_a_dot_is_no_column_separator(queue: Queue) -> None:
+    queue.send("a.b")
+    queue.cmq("receive", queue.name, "--replace", "--colsep", ".", "--", "echo", "{1}", statuses=[2])
+    assert queue.cmq("receive", queue.name, "--replace", "--colsep", r"\.", "--", "echo", "{2}") == "b\n"
+
+
+def test_a_drain_that_a_pause_cuts_short_fails(queue: Queue) -> None:
+    queue.send("a", "b", "c")
+    assert queue.work(f'"{queue.cmq.binary}" queue pause "$CMQ_QUEUE"', "--drain") == 10
+    assert queue.counts() == [2, 0]
+
+
 def test_a_cancel_ends_every_process_of_its_job_and_no_other_job(queue: Queue) -> None:
     """The first two jobs also see a check, because they start no later than the third."""
     wait = "n=0; until [ -e go -o $((n += 1)) -gt 3000 ]; do sleep 0.1; done"

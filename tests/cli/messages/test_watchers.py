@@ -34,6 +34,17 @@ def test_the_answer_to_a_publish_that_only_a_temporary_subscriber_gets(shop, has
     assert shop("subscription", "list", "shop", "-o", "plain").split() == ["paid"] * has_lasting
 
 
+def test_a_watcher_gets_a_refused_batch_once_and_is_no_match(shop):
+    shop("subscribe", "shop", "paid", "--tag", "paid")
+    watcher = watch(shop)
+    shop("publish", "shop", "--lines", "--tag", "payed", stdin="1\n2\n", statuses=[3])
+    shop("publish", "shop", "3", "--tag", "paid")
+    assert [watcher.stdout.readline() for _ in range(3)] == ["1\n", "2\n", "3\n"]
+    assert shop("topic", "match", "shop", "--tag", "paid", "-o", "plain") == "paid\n"
+    watcher.terminate()
+    watcher.wait(TIMEOUT)
+
+
 def test_a_watching_expectation_does_not_hide_a_lost_message(shop):
     shop("subscribe", "shop", "paid", "--tag", "paid")
     expect = ["expect", "--strict", "--topic", "shop", "--quiet-period", "10ms", "--", shop.binary]
@@ -76,3 +87,12 @@ def test_bench_stops_at_a_real_message_behind_its_own(shop, options):
     shop("bench", "--queue", "orders", "--senders", "0", "--receivers", "1", *options, statuses=[7])
     assert shop("queue", "peek", "orders", "--match", "~ ^real$", "-o", "template={receives}") == "0\n"
     assert shop("receive", "orders", "--drain").splitlines().count("real") == 1
+
+
+def test_bench_keeps_the_queue_that_it_created_if_a_real_message_came(shop):
+    shop("queue", "create", "orders")
+    shop("subscribe", "shop", "all", "--to", "queue:orders")
+    shop("queue", "delete", "orders", "--yes")
+    shop("publish", "shop", "real")
+    shop("bench", "--queue", "orders", "--rate", "20", "--duration", "3s", "--senders", "1", statuses=[7])
+    assert "real" in shop("receive", "orders", "--drain").splitlines()

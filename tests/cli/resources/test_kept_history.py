@@ -43,11 +43,19 @@ def test_a_shorter_period(used, source, change, period, lost):
 
 def test_a_file_discards_history_only_if_it_names_the_period(used):
     named = json.dumps({"queues": {"q": {"rewind": "1h"}}})
+    assert " 5 rewindable" in used("apply", "-", "--diff", stdin=named, statuses=[11])
     used("apply", "-", "--refuse-loss", stdin=named, statuses=[7])
     used("apply", "-", "--defaults", stdin=json.dumps({"queues": {"q": {}}}), statuses=[7])
     assert restorable(used, "q") == 8
     assert " 5 rewindable" in used.run("apply", "-", stdin=named).stderr
     assert restorable(used, "q") == 3
+
+
+@pytest.mark.parametrize("kept", [{"queues": {"q": {}}}, {"topics": {"t": {"subscriptions": {"s": {}}}}}])
+def test_a_prune_and_a_new_target_discard_history(used, kept):
+    used("apply", "-", "--prune", "--yes", "--refuse-loss", stdin=json.dumps(kept), statuses=[7])
+    used("subscription", "set", "t", "s", "--to", "queue:q", "--refuse-loss", statuses=[7])
+    assert [restorable(used, source) for source in ("q", "t.s")] == [8, 8]
 
 
 def test_amazons_rules_turn_rewind_off_only_in_a_new_queue(used):
@@ -87,6 +95,7 @@ def test_a_run_waits_for_room_until_the_next_one_is_due(cmq):
     cmq("schedule", "add", "hourly", "--every", "1h", "--to", "q", "run")
     cmq("clock", "advance", "61m")
     await_schedule("0 0 the queue is full")
+    cmq("clock", "advance", "1m", "--step")  # A run that waits for room is no work in progress.
     assert cmq("receive", "q") == "first\n"
     await_schedule("1 0 -")
     cmq("clock", "advance", "1h")

@@ -48,6 +48,13 @@ def test_it_starts_nothing_while_commands_go_elsewhere(cmq, production, way):
     assert cmq("config", "explain").splitlines()[0] == endpoint
 
 
+def test_the_name_of_a_context_proves_nothing(cmq, production):
+    cmq("init", "real")
+    cmq("context", "add", "dev", "--use", "--endpoint", production, "--ca-file", "real/identity/ca.pem",
+        "--secret-id", "AKID1", "--secret-key-file", "real/identity/secret_key")
+    cmq(*START, *ANY_PORT, statuses=[7])
+
+
 def test_a_start_in_the_foreground_is_not_refused(cmq, production):
     choose(cmq, "context", production)
     Broker(cmq).ready()

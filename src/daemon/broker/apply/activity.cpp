@@ -216,6 +216,10 @@ private:
     void scan(const Schedule& schedule) {
         const auto& view = schedule.view;
         if (api::is_plan_failure(view.failure)) return;
+        if (lacks_room(core_, view)) {
+            add(view.space, view.name, ActivityKind::no_room, 1).target = view.queue;
+            return;
+        }
         const auto due = now_ + (view.next - core_.store.time.wall(now_));
         const auto kind = due <= now_ ? ActivityKind::firing : ActivityKind::schedule;
         add(view.space, view.name, schedule.is_foreign ? ActivityKind::splitting : kind, 0, due);

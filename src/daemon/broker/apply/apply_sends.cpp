@@ -761,7 +761,9 @@ tl::expected<std::vector<QueueId>, Refusal> subscribers_of(Core& core, Topic& to
     const auto copies = plan_copies(topic, publish, publish.bodies, core.format);
     std::vector<QueueId> ids;
     if (copies) {
-        for (const auto& copy : *copies) ids.push_back(copy.to->id());
+        const auto& queue = core.queues.at(topic.id().value);
+        for (const auto& copy : without_watchers(core, queue, topic, *copies).value_or(*copies))
+            ids.push_back(copy.to->id());
     } else if (copies.error().reason != Reason::nothing_matches) {
         return tl::unexpected(copies.error());
     }

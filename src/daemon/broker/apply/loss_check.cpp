@@ -328,10 +328,10 @@ tl::expected<void, Refusal> check_loss(Core& core, const Subscription& subscript
             (later.after_last_retry && !old.after_last_retry))
             count = counter.count_between(counter.first_kept(before), waiting.next);
     }
-    const auto rewind = command.attributes.rewind.value_or(waiting.attributes.rewind);
-    return refuse_if_any(count, counts_history(command.loss_check)
-                                    ? count_lost_history(core, waiting, rewind, rules.retention)
-                                    : 0);
+    return refuse_if_any(count,
+                         counts_history(command.loss_check)
+                             ? count_lost_history(core, waiting, after.rewind, rules.retention)
+                             : 0);
 }
 
 }  // namespace cmq::broker

@@ -133,6 +133,11 @@ std::optional<std::size_t> find_script_needing_argument(std::span<const std::str
     return expands_first_argument(words[at]) ? std::optional(at) : std::nullopt;
 }
 
+bool reads_only_first_argument(std::span<const std::string> words) {
+    const auto script = find_script_needing_argument(words);
+    return script && !RE2::PartialMatch(words[*script], R"(\$\{?[2-9@*!]|\b(shift|for|getopts)\b)");
+}
+
 bool ends_with_shell_script(std::span<const std::string> words) {
     static const RE2 shell(R"([\0/])" + before_script() + R"([^\0+-][^\0]*\0$)", RE2::Latin1);
     return RE2::PartialMatch(line_of_words(words), shell);

@@ -25,6 +25,8 @@ std::optional<std::string> danger_of_position(std::span<const std::string> befor
 /// Returns the index of a `sh -c` script that certainly uses $1, $@ or $*, does not handle their
 /// absence, and never reads $0. Doubt gives nothing, as an index may stop cmq from running it.
 std::optional<std::size_t> find_script_needing_argument(std::span<const std::string> words);
+/// Returns whether `words` have such a script, and it certainly uses no argument after $1.
+bool reads_only_first_argument(std::span<const std::string> words);
 /// Returns whether `words` end with a POSIX shell, -c and a script, whatever program starts the
 /// shell.
 bool ends_with_shell_script(std::span<const std::string> words);

@@ -40,6 +40,8 @@ std::size_t closing_quote_of_cell(std::string_view row, std::size_t from) {
 
 Status check_column_separator(const std::string& separator) {
     const RE2 pattern(separator, RE2::Quiet);
+    if (separator == ".")
+        return fail(Code::invalid, R"(--colsep takes a regular expression; for a dot, write '\.')");
     if (pattern.ok() && piece_of_row("", 0, pattern)) return {};
     return fail(Code::invalid,
                 R"(--colsep takes a regular expression such as '\t' or '\|': )" +

@@ -221,6 +221,10 @@ Status Placeholders::check(const std::vector<std::string>& words,
 Status Placeholders::check_script(const std::vector<std::string>& words, BodyIn body) const {
     const bool is_filled = body != BodyIn::input;
     const auto all = is_filled ? with_placeholder(*this, words) : words;
+    if (body == BodyIn::batch_arguments && reads_only_first_argument(all))
+        return fail(Code::invalid,
+                    "the script reads only $1, so the rest of each batch would be deleted unread; "
+                    R"(use "$@", or leave out --batch-size)");
     if (const auto zero = is_filled ? find_value_after_script(*this, all) : std::nullopt) {
         const bool is_list = all[*zero] == "{}" && (has_columns() || body != BodyIn::arguments);
         if (!is_list && *zero + 1 == all.size()) return {};

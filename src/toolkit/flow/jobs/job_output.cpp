@@ -8,8 +8,8 @@
 #include <system_error>
 #include <utility>
 
+#include "base/temporary_file.h"
 #include "cli/output.h"
-#include "cli/temporary_file.h"
 
 namespace cmq::cmd {
 namespace {

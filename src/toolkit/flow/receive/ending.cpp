@@ -204,11 +204,14 @@ void check_shortfall(State& state, const Result<QueueStatus>& status) {
                     fail(taken(state) == 0 ? Code::unknown_outcome : Code::partial,
                          "answers were lost; up to " + counted(lost, "message") +
                              " in them will be delivered again after the visibility timeout"));
-    if (lost == 0 && queue && taken(state) < state.rules.end.count &&
-        (queue->in_flight > 0 || queue->attributes.pause > 0))
-        say_news(state, counted(taken(state), "message") + " arrived instead of " +
-                            std::to_string(state.rules.end.count) + "; " +
-                            where_the_rest_is(*queue));
+    if (lost > 0 || !queue || taken(state) >= state.rules.end.count) return;
+    const auto shortfall = counted(taken(state), "message") + " arrived instead of " +
+                           std::to_string(state.rules.end.count) + "; " + where_the_rest_is(*queue);
+    const bool is_paused = queue->attributes.pause > 0;
+    // Messages in flight have another consumer, but nobody deals with those of a paused queue.
+    if (is_paused && queue->ready > 0 && taken(state) > 0)
+        return stop(state, fail(Code::partial, shortfall));
+    if (is_paused || queue->in_flight > 0) say_news(state, shortfall);
 }
 
 void stop(State& state, Status why) {

@@ -315,7 +315,9 @@ Status Outbox::settle(const Batch& batch, Result<client::Stored> stored) {
             "; to retry without creating a duplicate: --dedup-id " + dedup_id_in(batch.call);
     const bool is_about_some = is_about_one(stored.error());
     const bool some_may_fit = client::lacks_room(stored.error()) && !is_hopeless_;
-    if ((is_about_some || some_may_fit) && batch.messages.size() > 1)
+    // No message of such a batch matches, and a watcher would get each of them again.
+    const bool is_unmatched = api::is(stored.error(), broker::Reason::nothing_matches);
+    if ((is_about_some || some_may_fit) && !is_unmatched && batch.messages.size() > 1)
         return settle_one_by_one(batch.messages);
     for (const auto& message : batch.messages) note_failure(message, stored.error());
     is_hopeless_ = is_hopeless_ || !is_about_some;

@@ -1,4 +1,4 @@
-#include "cli/temporary_file.h"
+#include "base/temporary_file.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -8,7 +8,7 @@
 #include <string>
 #include <system_error>
 
-namespace cmq::cmd {
+namespace cmq {
 
 Status append_to_temporary(Descriptor& file, std::string_view bytes) {
     const char* chosen = std::getenv("TMPDIR");
@@ -31,4 +31,4 @@ Status append_to_temporary(Descriptor& file, std::string_view bytes) {
     return {};
 }
 
-}  // namespace cmq::cmd
+}  // namespace cmq
