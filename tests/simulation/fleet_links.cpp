@@ -234,11 +234,13 @@ void check_schedule(Linked& linked) {
     run_once("tick");
     CHECK(linked.bodies_in("failed") == Texts{"tick"});
 
-    // The run that meets an obstacle waits in the outbox, and later ones are missed.
+    // The run that meets an obstacle waits in the outbox. The next one stays due while the queue
+    // is full, and is missed once it is gone.
     linked.run(broker::SetQueueAttributes{"failed", {.max_messages = 1, .any_range = true}});
     const std::string large(2'000, 'x');
     run_once(large);
-    run_once("missed");
+    run_once("waits");
+    CHECK(schedule().missed == 0);
     CHECK(schedule().failure == "the queue is full");
     linked.run(broker::DeleteQueue{"failed"});
     linked.fleet.live(3s);
@@ -249,7 +251,7 @@ void check_schedule(Linked& linked) {
     CHECK(linked.bodies_in("failed") == Texts{large});
     const auto after = schedule();
     CHECK(after.runs == 2);
-    CHECK(after.missed == 2);
+    CHECK(after.missed == 1);
 }
 
 enum class RemovalStage : std::uint8_t { logged, retired, dropped, spread, renewed };
