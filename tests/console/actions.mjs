@@ -140,6 +140,7 @@ const queueCases = [
     press: "Rewind",
     fill: { "Rewind to": "50m" },
     says: "The history is complete only since",
+    status: 10,
     confirm: "Rewind",
     effect: [peek("tape"), "5"],
   },
@@ -550,7 +551,8 @@ async function perform(tab, twins, action) {
 
   assert.doesNotMatch(command, /--yes/);
   const asks = /^cmq (queue purge|queue delete|subscription delete) /.test(command);
-  await twins[1].shell(asks ? `${command} --yes` : command);
+  const line = asks ? `${command} --yes` : command;
+  await twins[1].shell(`status=0; ${line} || status=$?; [ $status = ${action.status ?? 0} ]`);
   await eventually(async () => assert.deepEqual(await onBoth(look), [expected, expected]));
   assert.equal(...(await onBoth("cmq apply --export")), `not the same as: ${command}`);
 }

@@ -24,7 +24,7 @@ ROWS = {
     "unique_by": ({"unique_by": "/id"}, {"repeats_id": True}),
     "none": ({"none": True}, {"is_silent": False}),
     "ends_empty": ({"ends_empty": True}, {"is_drained": False}),
-    "within": ({"within": "150ms"}, {"is_silent": True}),
+    "within": ({"within": "150ms", "count": 3}, {"is_silent": True}),
     "settle": ({"settle": "50ms", "exactly": 3}, {"late_extra": True}),
     "advance": ({"advance": "1h", "count": 3}, {"minutes": 70}),
     "topic": ({"topic": "t"}, {"is_silent": True}),
@@ -36,7 +36,8 @@ NO_CONDITIONS = {"strict", "ignore", "quiet_period", "lease_grace", "consume", "
                  "file", "var", "ready_file", "junit"}
 # No one run serves both rows of these pairs.
 UNRELATED = [{"tag", "binding_key"}, {"none", "within"}, {"none", "topic"}, {"none", "match"}, {"none", "tag"},
-             {"none", "binding_key"}, *({"advance", row} for row in ("topic", "tag", "binding_key"))]
+             {"none", "binding_key"}, {"none", "ends_empty"},
+             *({"advance", row} for row in ("topic", "tag", "binding_key"))]
 CASES = [(row,) for row in ROWS] + [pair for pair in itertools.combinations(ROWS, 2) if set(pair) not in UNRELATED]
 
 
@@ -91,6 +92,8 @@ def status_of(cmq, keys, in_file, is_strict, **changes):
         keys = {**keys, "settle": "4s" if is_strict else "1m"}  # Only strict mode waits beyond the extra message.
     if "advance" in keys and not is_strict:
         keys = {**keys, "within": "500ms" if changes else "1m"}  # Here it also limits the steps of the clock.
+    if "ends_empty" in keys and not changes:
+        keys = {**keys, "within": "1m"}  # The worker has to start first.
     if in_file:
         (cmq.home / "expected.yaml").write_text(json.dumps([keys]))
         words = ["--file", "expected.yaml"]
