@@ -621,7 +621,8 @@ def fill_unlimited(api, name):
     api("BatchPublishMessage", topicName=topic, msgBody=["deleted", "waiting"])
     api("DeleteMessage", queueName=f"{topic}.kept", receiptHandle=receive(api, f"{topic}.kept")["receiptHandle"])
     api("SnsPublishMessage", topicName=topic, msgBody="compared", dedupId="news-2", compareContent="true")
-    api("SetSubscriptionAttributes", topicName=topic, subscriptionName="kept", rewindSeconds=24 * HOUR, refuseLoss="true")
+    api("SetSubscriptionAttributes", topicName=topic, subscriptionName="kept", rewindSeconds=24 * HOUR,
+        refuseLoss="true")
     api("CreateQueue", queueName=queue, transaction=1, anyRange="true", maxQueryCount=0, msgRetentionSeconds=FOREVER)
     api("SendMessage", queueName=queue, msgBody="undecided", transaction=1, firstQueryInterval=HOUR)
     api("SetQueueAttributes", queueName=queue, msgRetentionSeconds=1296000, refuseLoss="true")  # stays forever

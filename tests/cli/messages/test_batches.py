@@ -58,7 +58,8 @@ def is_running(pid: str) -> bool:
         return False
 
 
-@pytest.mark.parametrize("script, options", [("echo $(cat)$(env | grep ^CMQ_MESS | grep -v _ID=)", []), ('echo "$@"', ["--arg"])])
+@pytest.mark.parametrize("script, options", [("echo $(cat)$(env | grep ^CMQ_MESS | grep -v _ID=)", []),
+                                             ('echo "$@"', ["--arg"])])
 def test_a_run_gets_up_to_the_batch_size(queue: Queue, script: str, options: list[str]) -> None:
     queue.send(*range(250))
     assert queue.work(script, "--batch-size=100", *options) == 0

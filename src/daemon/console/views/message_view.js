@@ -137,6 +137,7 @@ export function messageView(context, id) {
     loadsOn: ["queue", "copy"],
     async load(signal) {
       if (!isMessageId(id)) return;
+      /** @type {{traceList: TraceEvent[]}} */
       const { traceList } = await context.api.read(
         "QueryMessageTrace",
         { msgId: id, limit: eventsMax },
