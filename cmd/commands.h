@@ -56,6 +56,7 @@ MadeCommand make_subscription_set();
 MadeCommand make_subscription_pause();
 MadeCommand make_subscription_resume();
 MadeCommand make_subscription_delete();
+MadeCommand make_run();
 MadeCommand make_send();
 MadeCommand make_results();
 MadeCommand make_export();

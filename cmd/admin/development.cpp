@@ -118,15 +118,16 @@ private:
 };
 
 struct Wait final : Command {
-    Wait() : Command("wait", "Wait until a queue is empty, or the broker is idle") {}
-    std::optional<std::string> queue;
+    Wait() : Command("wait", "Wait until queues are empty, or the broker is idle") {}
+    Words queues;
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "`cmq wait QUEUE` returns once no message of the queue is ready, in flight or waiting "
             "for a retry. Messages that were sent with a delay do not count. Exit status 0 does "
             "not mean that jobs succeeded: they may have become dead letters, or expired. Any "
-            "right on the queue is enough.");
+            "right on the queue is enough. With several queues, it returns once all are empty at "
+            "the same time.");
         arguments.about(
             "Without QUEUE, it waits until the broker is idle, which it may be with work left: no "
             "message is in flight, being pushed, on its way to another shard, or ready for a "
@@ -135,7 +136,7 @@ struct Wait final : Command {
             "covers all namespaces, and needs an operator's key.");
         arguments.about(
             "When --timeout expires, the command reports what is left and exits with 5.");
-        arguments.optional("queue", queue, "queue name").offers(Offer::queue).never_empty();
+        arguments.optional("queue", queues, "queue names").offers(Offer::queue).never_empty();
         arguments.retries("1m, or 10s without QUEUE");
         arguments.connects_to_namespace();
         arguments.example("cmq wait orders --timeout 10m",
@@ -149,10 +150,10 @@ struct Wait final : Command {
         const auto deadline = options.deadline.value_or(Steady::max());
         const bool checks_once = CMQ_TRY(context.timeout()) == milliseconds{0};
         if (checks_once) options.deadline = {};
-        if (queue) {
+        if (!queues.empty()) {
             options.patience = stream_patience;
             auto client = CMQ_TRY(client::Client::open(options));
-            return await_empty(client, *queue, deadline, context.err);
+            return await_empty(client, queues, deadline, context.err);
         }
         if (!options.retry_for) options.notices.reset();  // With them, it would outlast outages.
         auto client = CMQ_TRY(client::Client::open(options));

@@ -181,10 +181,17 @@ Status Putting::run(Context& context) {
 }
 
 Status Putting::deliver(Context& context, Form form) {
+    return put_and_print(context, std::move(form), [](auto, auto) {});
+}
+
+Status Putting::put_and_print(Context& context, Form form, const Outbox::Stored& on_stored) {
     CMQ_TRY(check_template_keys(form.pattern, {"id"}, "goes with --results"));
     StoredIds ids(context.out, std::move(form));
-    const auto sent = CMQ_TRY(put(context, context.progress_beside_results(),
-                                  [&ids](auto, auto stored) { ids.print(stored); }));
+    const auto sent =
+        CMQ_TRY(put(context, context.progress_beside_results(), [&](auto messages, auto stored) {
+            ids.print(stored);
+            on_stored(messages, stored);
+        }));
     CMQ_TRY(ids.end());
     return sent.finished;
 }

@@ -51,6 +51,8 @@ protected:
     bool is_stream() const { return has_lines || has_nuls || has_objects || has_rows; }
     /// Connects and sends the input. Errors after connecting are returned in `Sent::finished`.
     Result<Sent> put(Context& context, Progress::Where where, Outbox::Stored stored);
+    /// Does that, and prints the ids.
+    Status put_and_print(Context& context, Form form, const Outbox::Stored& on_stored);
     Result<client::Client> connect(const Context& context);
     Outbox open_outbox(Context& context, client::Client& client, Outbox::Stored stored);
     void say_reading(const Context& context) const;
@@ -64,7 +66,7 @@ protected:
     Status put_stream(Context& context, client::Client& client, Progress::Where where,
                       Outbox& outbox, const Interrupt& interrupt);
     /// Refuses a `record` that is only the first line of a multi-line JSON document.
-    Status check_first_record(std::string_view record) const;
+    virtual Status check_first_record(std::string_view record) const;
     /// Returns a blank message with the record's `number` and line number, for error reports.
     static OutgoingMessage position(std::uint64_t number, const RecordReader& records);
     /// Fills in the body and the send options of `message` from the input `record`. It works in

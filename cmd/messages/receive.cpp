@@ -9,6 +9,7 @@
 #include "cli/access.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
+#include "cli/temporary_broker.h"
 #include "cli/webhook.h"
 #include "cmd/commands.h"
 #include "config/values.h"
@@ -23,7 +24,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr broker::Range programs_at_once{1, 256, 1};
 constexpr broker::Range failing_exit_statuses{1, 255, 1};
 constexpr broker::Range lambda_batch{1, 10, 10}, plain_batch{1, 1'000, 1};
 
@@ -146,7 +146,9 @@ struct Taking : Command {
                                   has_program() ? kill_children : nullptr);
         const bool shares_output = rules.together == Together::none && rules.output_to.empty();
         Progress progress(context.err,
-                          shares_output ? context.progress_beside_results() : context.progress(),
+                          rules.is_part_of_run ? Progress::Where::nowhere
+                          : shares_output      ? context.progress_beside_results()
+                                               : context.progress(),
                           has_program() ? "done" : "received");
         const Environment environment{system_scheduler(), interrupt, progress};
         auto consumed =
@@ -161,8 +163,10 @@ struct Taking : Command {
     }
 
     /// Call it before a client starts its threads.
-    Status prepare_for_programs(const Context& context) const {
-        context.pass_namespace_to_jobs();
+    Status prepare_for_programs(const Context& context) {
+        rules.is_part_of_run = std::getenv(part_of_run_variable) != nullptr;
+        ::unsetenv(part_of_run_variable);
+        if (!rules.is_part_of_run) context.pass_namespace_to_jobs();
         return has_program() ? leave_process_one() : Status{};
     }
 
@@ -314,6 +318,8 @@ private:
             return fail(Code::invalid, "batches and events have their own form: leave out --exact");
         if (rules.is_exact && rules.body_as_argument && rules.output_to.empty())
             return fail(Code::invalid, "an argument never gets a newline: leave out --exact");
+        if (rules.is_exact && rules.sends_lines)
+            return fail(Code::invalid, "--lines takes the newlines off: leave out --exact");
         if (broker::subscription_in(rules.output_to))
             return fail(Code::invalid, "--output-to takes a queue, not a subscription");
         if (rules.timeout == milliseconds{0})
@@ -381,8 +387,10 @@ struct Receive final : Taking {
 
     void describe_job_output(Arguments& arguments) {
         arguments.about(
-            "With --output-to, the standard output of each successful run becomes one message, and "
-            "the job is deleted only once that message is stored. While the output queue is full, "
+            "With --output-to, the standard output of each successful run becomes one message, "
+            "with "
+            "the job's group, priority and attributes, and the job is deleted only once that "
+            "message is stored. While the output queue is full, "
             "cmq waits. A single line loses its newline, unless --exact is given. The output of a "
             "job from `cmq send --results` goes to its sender instead "
             "of being printed.");
@@ -398,6 +406,10 @@ struct Receive final : Taking {
             .placeholder("QUEUE")
             .offers(Offer::queue)
             .never_empty();
+        arguments
+            .flag("--lines", rules.sends_lines,
+                  "with --output-to, send each line of an output of up to 16 MiB as a message")
+            .goes_with("--output-to");
     }
 
     static void describe_rules(Arguments& arguments) {
@@ -458,7 +470,7 @@ struct Receive final : Taking {
                           {"--parallel", "--job-timeout", "--dead-letter-exit", "--name"});
         arguments.heading("Program input",
                           {"--batch-size", "--arg", "--replace", "--colsep", "--csv"});
-        arguments.heading("Program output", {"--keep-together", "--log", "--output-to"});
+        arguments.heading("Program output", {"--keep-together", "--log", "--output-to", "--lines"});
         arguments.heading("Serverless functions",
                           {"--runtime", "--lambda-event", "--sns-event", "--lambda-timing"},
                           "man cmq-receive");

@@ -1,7 +1,10 @@
 // `cmq send` and `cmq import` put messages into a queue.
+#include "cmd/messages/send.h"
+
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <set>
 
 #include "api/errors.h"
@@ -13,292 +16,364 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
-#include "cmd/messages/putting.h"
 #include "config/times.h"
+#include "flow/inspect/observing.h"
 #include "flow/send/ndjson.h"
 
 namespace cmq::cmd {
 namespace {
 
-struct Send : Putting {
-    std::optional<std::string> at;
-    bool wants_results = false, reruns = false;
-    ResultOptions result_options;
-    broker::Attributes settings;  // of the queue, if `pace` could read them
+/// Refuses to pass off the results of an earlier batch as new ones.
+tl::unexpected<Error> nothing_ran(const broker::TicketCounts& old, const std::string& why) {
+    const std::chrono::seconds age{old.unchanged_for.value_or(old.age)};
+    return fail(Code::exists,
+                "nothing ran: ticket " + in_quotes(old.name) + ' ' + why + ", and is " +
+                    to_table_text(age) +
+                    " old. To run only the lines that it lacks, and print all results, "
+                    "add --resume; to start afresh, add --rerun");
+}
 
-    using Putting::Putting;
-    Send()
-        : Putting("send", "Send messages to a queue and print their ids",
-                  R"({"body":..., "delay":"5s", "dedup_id":..., "group":..., "priority":5, )"
-                  R"("attributes":{"name":"value"}})") {}
+}  // namespace
 
-    void describe_table(Arguments& arguments) {
-        arguments.flag("--csv", has_rows,
-                       "send each row of a table of up to 16 MiB as a message, for cmq receive "
-                       "--replace --csv; nothing is sent if a row is malformed");
-        arguments.flag("--skip-header", csv.skips_header, "with --csv, do not send the first row")
-            .goes_with("--csv");
-        arguments
-            .option("--colsep", csv.separator,
-                    "with --csv, the regular expression between the table's columns, such as ';' "
-                    "or '\\t' (default: the comma, semicolon, tab or bar that fits every row)")
-            .placeholder("REGEX")
-            .goes_with("--csv");
-    }
+Send::Send()
+    : Putting("send", "Send messages to a queue and print their ids",
+              R"({"body":..., "delay":"5s", "dedup_id":..., "group":..., "priority":5, )"
+              R"("attributes":{"name":"value"}})") {}
 
-    void describe(Arguments& arguments) override {
-        arguments.queue(target);
-        describe_input(arguments, result_keys());
-        describe_table(arguments);
-        arguments.option("--delay", common.delay, "delay delivery by this long",
-                         seconds_within(broker::delay));
-        arguments
-            .option("--at", at,
-                    "deliver at this time, up to a year ahead: local ('tomorrow 09:00'), RFC 3339 "
-                    "(2030-01-31T09:00:00+01:00) or Unix seconds; a time in the past means at once")
-            .placeholder("TIME");
-        arguments.flag(
-            "--transaction", common.in_transaction,
-            "hide the message from consumers until `cmq transaction commit`; it is dropped if "
-            "still pending after 15 days; cannot be used with --delay or a FIFO queue");
-        arguments.flag("--results", wants_results,
-                       "wait until workers have processed the messages, and print their outputs in "
-                       "the order of the input, instead of ids; the queue needs --results on; "
-                       "implied by --ticket, --detach, --halt and --attempts");
-        arguments.option("--attempts", common.attempts,
-                         "number of runs after which a job fails permanently, in a queue without a "
-                         "dead-letter queue",
-                         count_within(broker::job_attempts));
-        arguments.option("--redeliveries", common.redeliveries,
-                         "how many times a job may be redelivered without using an attempt when no "
-                         "worker reports a run, for example because a worker or broker dies",
-                         count_within(broker::job_redeliveries));
-        arguments
-            .option("--ticket", common.ticket,
-                    "name the batch, and keep its inputs and results; repeating the command sends "
-                    "only the missing jobs; see cmq-jobs(7)")
-            .placeholder("NAME")
-            .never_empty();
-        arguments
-            .flag("--rerun", reruns,
-                  "start the batch afresh if its input and all its jobs have ended, even if nobody "
-                  "has read the results; otherwise resume it")
-            .goes_with("--ticket");
-        arguments
-            .flag("--detach", result_options.is_detached,
-                  "only send the jobs; cmq results prints their results")
-            .goes_with("--ticket");
-        result_options.describe(arguments);
-        arguments.heading("Delivery time", {"--delay", "--at", "--transaction"});
-        arguments.heading("Jobs and results",
-                          {"--results", "--attempts", "--redeliveries", "--halt", "--unordered",
-                           "--await-reader", "--no-await-reader"});
-        arguments.heading("Named batches", {"--ticket", "--rerun", "--detach"});
-        arguments.show_defaults(
-            {{"--attempts", std::to_string(broker::job_attempts.usual)},
-             {"--redeliveries", std::to_string(broker::job_redeliveries.usual)}});
-        arguments.example("echo hello | cmq send orders", "send standard input as one message");
-        arguments.example("seq 100 | cmq send orders --lines --delay 5s",
-                          "send 100 messages, to be delivered in five seconds");
-    }
+void Send::describe_table(Arguments& arguments) {
+    arguments.flag("--csv", has_rows,
+                   "send each row of a table of up to 16 MiB as a message, for cmq receive "
+                   "--replace --csv; nothing is sent if a row is malformed");
+    arguments.flag("--skip-header", csv.skips_header, "with --csv, do not send the first row")
+        .goes_with("--csv");
+    arguments
+        .option("--colsep", csv.separator,
+                "with --csv, the regular expression between the table's columns, such as ';' "
+                "or '\\t' (default: the comma, semicolon, tab or bar that fits every row)")
+        .placeholder("REGEX")
+        .goes_with("--csv");
+}
 
-    /// Warns when the queue ignores groups or priorities.
-    Outbox::Pace pace(Context& context, client::Client& client) override {
-        if (!is_stream() && common.group.empty() && common.priority == 0)
-            return Outbox::Pace::single;
-        const auto queue = client.queue(target);  // an error comes again with the first message
-        if (queue) settings = queue->attributes;
-        if (queue) csv.row_bytes_max = static_cast<std::size_t>(settings.max_message_bytes);
-        const bool is_fifo = queue && queue->attributes.fifo;
-        if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
-            context.err << "cmq: \"" << printable(target)
-                        << "\" keeps no order by group; only a queue made with --fifo does\n";
-        if (queue && !queue->attributes.priorities && common.priority != 0)
-            context.err
-                << "cmq: \"" << printable(target)
-                << "\" does not deliver by priority; only a queue made with --priorities does\n";
-        // At a full queue, a batch could overtake one that has not fit.
-        constexpr std::uint64_t ample_room = 1'000'000;
-        if (queue && (is_fifo || context.retry_for()) &&
-            std::cmp_less(settings.max_messages, queue->undeleted() + ample_room))
-            return Outbox::Pace::single;
-        // Results come in the order in which their jobs were stored.
-        if (wants_results) return Outbox::Pace::single;
-        return is_fifo || !queue ? Outbox::Pace::by_group : Outbox::Pace::ahead;
-    }
+void Send::describe_ticket(Arguments& arguments) {
+    arguments
+        .option(
+            "--ticket", common.ticket,
+            "name the batch, and keep its inputs and results; until it has ended, repeating the "
+            "command sends only the missing jobs; see cmq-jobs(7)")
+        .placeholder("NAME")
+        .never_empty();
+    arguments
+        .flag("--resume", resumes,
+              "send only the lines that the batch lacks, matched by content, and print the results "
+              "of this input")
+        .goes_with("--ticket");
+    arguments
+        .flag("--rerun", reruns,
+              "start the batch afresh if its input and all its jobs have ended, even if nobody "
+              "has read the results; otherwise continue it")
+        .goes_with("--ticket");
+    arguments
+        .flag("--detach", result_options.is_detached,
+              "only send the jobs; cmq results prints their results")
+        .goes_with("--ticket");
+    arguments.heading("Named batches", {"--ticket", "--resume", "--rerun", "--detach"});
+}
 
-    Status find(client::Client& client) const override {
-        const auto queue =
-            CMQ_TRY(explain(client, "send to", target, client.queue(target), Advice::create));
-        if (wants_results && !queue.attributes.results)
-            return fail(Code::invalid, "results are off for " + in_quotes(target) +
-                                           "; enable them: cmq queue set " + target +
-                                           " --results on");
-        if ((common.attempts || common.redeliveries) && !queue.attributes.dead_letters.empty())
-            return fail(Code::invalid, in_quotes(target) +
-                                           " has a dead-letter queue, so its --max-receives "
-                                           "applies; leave out " +
-                                           (common.attempts ? "--attempts" : "--redeliveries"));
-        return {};
-    }
+void Send::describe(Arguments& arguments) {
+    arguments.queue(target);
+    describe_input(arguments, result_keys());
+    describe_table(arguments);
+    arguments.option("--delay", common.delay, "delay delivery by this long",
+                     seconds_within(broker::delay));
+    arguments
+        .option("--at", at,
+                "deliver at this time, up to a year ahead: local ('tomorrow 09:00'), RFC 3339 "
+                "(2030-01-31T09:00:00+01:00) or Unix seconds; a time in the past means at once")
+        .placeholder("TIME");
+    arguments.flag(
+        "--transaction", common.in_transaction,
+        "hide the message from consumers until `cmq transaction commit`; it is dropped if "
+        "still pending after 15 days; cannot be used with --delay or a FIFO queue");
+    arguments.flag("--results", wants_results,
+                   "wait until workers have processed the messages, and print their outputs in "
+                   "the order of the input, instead of ids; the queue needs --results on; "
+                   "implied by --ticket, --detach, --halt and --attempts");
+    arguments.option("--attempts", common.attempts,
+                     "number of runs after which a job fails permanently, in a queue without a "
+                     "dead-letter queue",
+                     count_within(broker::job_attempts));
+    arguments.option("--redeliveries", common.redeliveries,
+                     "how many times a job may be redelivered without using an attempt when no "
+                     "worker reports a run, for example because a worker or broker dies",
+                     count_within(broker::job_redeliveries));
+    arguments.flag(
+        "--supersede", supersedes,
+        "then cancel the older messages of this --group that nobody has received; needs a "
+        "FIFO queue");
+    result_options.describe(arguments);
+    arguments.heading("Delivery time", {"--delay", "--at", "--transaction", "--supersede"});
+    arguments.heading("Jobs and results", {"--results", "--attempts", "--redeliveries", "--halt",
+                                           "--unordered", "--await-reader", "--no-await-reader"});
+    describe_ticket(arguments);
+    arguments.show_defaults({{"--attempts", std::to_string(broker::job_attempts.usual)},
+                             {"--redeliveries", std::to_string(broker::job_redeliveries.usual)}});
+    arguments.example("echo hello | cmq send orders", "send standard input as one message");
+    arguments.example("seq 100 | cmq send orders --lines --delay 5s",
+                      "send 100 messages, to be delivered in five seconds");
+}
 
-    Status run(Context& context) override {
-        if (at)
-            common.at = CMQ_TRY(config::parse_time(
-                "--at", *at, context.err, ", or Unix seconds; for a duration use --delay"));
-        CMQ_TRY(imply_results());
-        if (!common.ticket.empty() && !broker::is_ticket_name(common.ticket))
-            return fail(Code::invalid,
-                        "--ticket: a name has up to 64 letters, digits, '_', '.' and '-', begins "
-                        "with a letter or digit, and is not 32 hexadecimal digits");
-        if (!common.ticket.empty() && !common.dedup_id.empty())
-            return fail(Code::invalid, "give --ticket or --dedup-id, not both");
-        if (wants_results && common.ticket.empty())
-            common.ticket = hex_encode(random_bytes(broker::ticket_digits / 2));
-        return Putting::run(context);
-    }
+Outbox::Pace Send::pace(Context& context, client::Client& client) {
+    if (!is_stream() && common.group.empty() && common.priority == 0) return Outbox::Pace::single;
+    const auto queue = client.queue(target);  // an error comes again with the first message
+    if (queue) settings = queue->attributes;
+    if (queue) csv.row_bytes_max = static_cast<std::size_t>(settings.max_message_bytes);
+    const bool is_fifo = queue && queue->attributes.fifo;
+    if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
+        context.err << "cmq: \"" << printable(target)
+                    << "\" keeps no order by group; only a queue made with --fifo does\n";
+    if (queue && !queue->attributes.priorities && common.priority != 0)
+        context.err
+            << "cmq: \"" << printable(target)
+            << "\" does not deliver by priority; only a queue made with --priorities does\n";
+    // At a full queue, a batch could overtake one that has not fit.
+    constexpr std::uint64_t ample_room = 1'000'000;
+    if (queue && (is_fifo || context.retry_for()) &&
+        std::cmp_less(settings.max_messages, queue->undeleted() + ample_room))
+        return Outbox::Pace::single;
+    // Results come in the order in which their jobs were stored.
+    if (wants_results) return Outbox::Pace::single;
+    return is_fifo || !queue ? Outbox::Pace::by_group : Outbox::Pace::ahead;
+}
 
-    Outbox::Target to() const override {
-        const auto call = [this](auto bodies, const auto& options) {
-            return client::sending(target, bodies, options);
-        };
-        return {.name = target,
-                .attempt = "send to",
-                .call = call,
-                .batch_max = broker::long_batch.most,
-                .checks_follows = is_stream()};
-    }
+Status Send::find(client::Client& client) const {
+    const auto queue =
+        CMQ_TRY(explain(client, "send to", target, client.queue(target), Advice::create));
+    if (wants_results && !queue.attributes.results)
+        return fail(Code::invalid, "results are off for " + in_quotes(target) +
+                                       "; enable them: cmq queue set " + target + " --results on");
+    if ((common.attempts || common.redeliveries) && !queue.attributes.dead_letters.empty())
+        return fail(Code::invalid, in_quotes(target) +
+                                       " has a dead-letter queue, so its --max-receives "
+                                       "applies; leave out " +
+                                       (common.attempts ? "--attempts" : "--redeliveries"));
+    return {};
+}
 
-    Status deliver(Context& context, Form form) override {
-        return common.ticket.empty() ? Putting::deliver(context, std::move(form))
-                                     : put_jobs(context, std::move(form));
-    }
+Status Send::run(Context& context) {
+    if (at)
+        common.at = CMQ_TRY(config::parse_time("--at", *at, context.err,
+                                               ", or Unix seconds; for a duration use --delay"));
+    CMQ_TRY(imply_results());
+    CMQ_TRY(check_ticket());
+    if (wants_results && common.ticket.empty())
+        common.ticket = hex_encode(random_bytes(broker::ticket_digits / 2));
+    return Putting::run(context);
+}
 
-private:
-    /// Turns on --results for the options that imply it, and refuses those that lack it.
-    Status imply_results() {
-        if (!common.ticket.empty() || result_options.halt || common.attempts) wants_results = true;
-        if (wants_results && common.in_transaction)
-            return fail(
-                Code::invalid,
-                "--transaction cannot be used with --results, or with an option that implies it");
-        if (wants_results) return {};
-        if (common.redeliveries) return fail(Code::invalid, "--redeliveries goes with --results");
-        if (result_options.is_unordered)
-            return fail(Code::invalid, "--unordered goes with --results");
-        if (result_options.awaits_reader)
-            return fail(Code::invalid, "--await-reader goes with --results");
-        if (result_options.ignores_reader)
-            return fail(Code::invalid, "--no-await-reader goes with --results");
-        return {};
-    }
+Outbox::Target Send::to() const {
+    const auto call = [this](auto bodies, const auto& options) {
+        return client::sending(target, bodies, options);
+    };
+    return {.name = target,
+            .attempt = "send to",
+            .call = call,
+            .batch_max = broker::long_batch.most,
+            .checks_follows = is_stream()};
+}
 
-    /// Returns what the ticket has from earlier commands.
-    Result<broker::TicketCounts> prepare_ticket(Context& context, client::Client& client) const {
-        if (broker::is_ticket(common.ticket)) return broker::TicketCounts{};
-        const auto tickets =
-            CMQ_TRY(explain(client, "send to", target, client::Ticket::list(client, target)));
-        const auto old = std::ranges::find(tickets, common.ticket, &broker::TicketCounts::name);
-        if (old == tickets.end() || (reruns && old->has_ended())) return broker::TicketCounts{};
-        if (old->finished > 0)
-            context.err << "cmq: ticket " << in_quotes(old->name) << ": " << old->finished << " of "
-                        << counted(old->jobs, "job")
-                        << " finished earlier and will not run again\n";
+Status Send::deliver(Context& context, Form form) {
+    if (supersedes) return supersede(context, std::move(form));
+    if (common.ticket.empty()) return Putting::deliver(context, std::move(form));
+    CMQ_TRY(result_options.check(form, common.ticket));
+    result_options.reader_time = TimeLimit::ReaderTime::excused;
+    auto client = CMQ_TRY(connect(context));
+    const Interrupt interrupt([&client] { client.cancel(); });
+    return send_jobs(context, std::move(form), client, interrupt);
+}
+
+/// Turns on --results for the options that imply it, and refuses those that lack it.
+Status Send::imply_results() {
+    if (!common.ticket.empty() || result_options.halt || common.attempts) wants_results = true;
+    if (wants_results && common.in_transaction)
+        return fail(
+            Code::invalid,
+            "--transaction cannot be used with --results, or with an option that implies it");
+    if (wants_results) return {};
+    if (common.redeliveries) return fail(Code::invalid, "--redeliveries goes with --results");
+    if (result_options.is_unordered) return fail(Code::invalid, "--unordered goes with --results");
+    if (result_options.awaits_reader)
+        return fail(Code::invalid, "--await-reader goes with --results");
+    if (result_options.ignores_reader)
+        return fail(Code::invalid, "--no-await-reader goes with --results");
+    return {};
+}
+
+Status Send::check_ticket() const {
+    if (common.ticket.empty()) return {};
+    if (!broker::is_ticket_name(common.ticket))
+        return fail(Code::invalid,
+                    "--ticket: a name has up to 64 letters, digits, '_', '.' and '-', begins "
+                    "with a letter or digit, and is not 32 hexadecimal digits");
+    if (!common.dedup_id.empty())
+        return fail(Code::invalid, "give --ticket or --dedup-id, not both");
+    if (resumes && reruns) return fail(Code::invalid, "give only one of --resume and --rerun");
+    return {};
+}
+
+/// Stores first, and cancels only lower ids. So the newest of two racing senders survives, and a
+/// crash costs an extra run, never the last one.
+Status Send::supersede(Context& context, Form form) {
+    if (is_stream() || wants_results || common.group.empty() || !common.dedup_id.empty())
+        return fail(Code::invalid,
+                    "--supersede takes one message and a --group that is not empty, but no "
+                    "--results and no --dedup-id");
+    auto client = CMQ_TRY(connect(context));
+    const auto queue =
+        CMQ_TRY(explain(client, "send to", target, client.queue(target), Advice::create));
+    if (!queue.attributes.fifo)
+        return fail(Code::invalid,
+                    "--supersede needs a queue made with --fifo; in others, the retry of an old "
+                    "message could run after the newest");
+    // This question changes nothing, and needs the same right as the cancels.
+    const std::array none{client::Receipt{"1", "1"}};
+    CMQ_TRY(explain(client, "supersede in", target, client.cancelled_handles(target, none)));
+    std::uint64_t newest = 0, next = 0, cancelled = 0;
+    CMQ_TRY(put_and_print(context, std::move(form), [&newest](auto, auto ids) {
+        newest = parse_digits(ids.back()).value_or(0);
+    }));
+    CMQ_TRY(look_through(client, target, "undeleted", next, [&](const auto& old) -> Result<bool> {
+        if (old.group != common.group || old.receives > 0 || parse_digits(old.id) >= newest)
+            return true;
+        const auto done = client.cancel_message(target, old.id, {});
+        if (done) ++cancelled;
+        if (done || api::is(done.error(), broker::Reason::not_delayed)) return true;
+        return fail_in("the message is stored, but an older one still waits", done.error());
+    }));
+    if (cancelled > 0 && context.reader_of_err() == Reader::terminal)
+        context.err << "cmq: cancelled " << counted(cancelled, "older message") << '\n';
+    return {};
+}
+
+Status Send::load_matcher(client::Client& client) {
+    CMQ_TRY(client.require_format(broker::format_21, "--resume"));
+    client::Ticket ticket(client, target, common.ticket);
+    matcher_ = CMQ_TRY(explain(client, "send to", target, JobMatcher::load(ticket)));
+    return {};
+}
+
+Result<broker::TicketCounts> Send::prepare_ticket(Context& context, client::Client& client) {
+    const auto tickets =
+        CMQ_TRY(explain(client, "send to", target, client::Ticket::list(client, target)));
+    const auto old = std::ranges::find(tickets, common.ticket, &broker::TicketCounts::name);
+    if (resumes) CMQ_TRY(load_matcher(client));
+    if (old == tickets.end() || (reruns && old->has_ended())) return broker::TicketCounts{};
+    if (resumes) {  // A send would replace the limit, but there may be none.
+        if (std::cmp_not_equal(old->halt_after, *common.halt))
+            CMQ_TRY(client::Ticket(client, target, old->name).set_halt(*common.halt));
         return *old;
     }
+    if (old->has_ended()) return nothing_ran(*old, "has ended");
+    if (old->finished > 0)
+        context.err << "cmq: ticket " << in_quotes(old->name) << ": " << old->finished << " of "
+                    << counted(old->jobs, "job") << " finished earlier and will not run again\n";
+    return *old;
+}
 
-    std::string advice_on_other_input(const Context& context,
-                                      const broker::TicketCounts& old) const {
-        const auto command = results_command(context, target, old.name);
-        return ". To print the stored batch: " + command +
-               "; add --retry to run its failed jobs again. To replace it with this input, " +
-               (old.has_ended() ? "send with --rerun" : "first: " + command + " --delete");
-    }
+Status Send::send_named(Context& context, client::Client& client, ResultCollector& results) {
+    common.halt = result_options.halt.value_or(0);
+    const auto earlier = CMQ_TRY(prepare_ticket(context, client));
+    if (resumes) results.follow(*matcher_);
+    pace(context, client);  // for its warnings
+    say_reading(context);
+    using enum BatchSender::Start;
+    BatchSender sender(results, reruns && earlier.jobs == 0 ? afresh : resume);
+    const NamedBatch batch{context, client, results, sender};
+    auto read = read_jobs(batch);
+    if (read && resumes && earlier.jobs > 0)
+        context.err << "cmq: ticket " << in_quotes(earlier.name) << ": " << matcher_->summary()
+                    << '\n';
+    if (read) read = after_input(batch);
+    auto ended = sender.finish(read);
+    if (!ended && api::is(ended.error(), broker::Reason::ticket_conflict))
+        ended.error().message +=
+            resumes ? ". Another sender has changed it; repeat the command"
+                    : ". To run the lines that it lacks, add --resume. To replace it with this "
+                      "input, first: " +
+                          results_command(context, target, common.ticket) + " --delete";
+    else if (ended && !resumes && earlier.jobs > 0 && earlier.finished == earlier.jobs &&
+             sender.sent() == earlier.jobs)
+        return nothing_ran(earlier, "had all these jobs");
+    return ended;
+}
 
-    void say_nothing_ran(const Context& context, const broker::TicketCounts& old) const {
-        const std::chrono::seconds age{old.unchanged_for.value_or(old.age)};
-        context.err << "cmq: warning: nothing ran; the results are " << to_table_text(age)
-                    << " old. "
-                    << (reruns ? "The earlier sender had not reached the end of its input; to run "
-                                 "the batch again, repeat the command\n"
-                               : "To run the batch again, add --rerun\n");
-    }
-
-    /// If sending fails half-way, it still waits for the jobs that were sent.
-    Status put_jobs(Context& context, Form form) {
-        CMQ_TRY(result_options.check(form, common.ticket));
-        result_options.reader_time = TimeLimit::ReaderTime::excused;
-        auto client = CMQ_TRY(connect(context));
-        CMQ_TRY(find(client));
-        const bool is_named = !broker::is_ticket(common.ticket);
-        common.halt = is_named ? result_options.halt.value_or(0) : result_options.halt;
-        const auto earlier = CMQ_TRY(prepare_ticket(context, client));
-        const Interrupt interrupt([&client] { client.cancel(); });
-        const bool is_json = form.format == Format::json;
-        ResultCollector results(context, std::move(form), client, interrupt, target, common.ticket,
-                                result_options);
-        if (is_named) {
-            pace(context, client);  // for its warnings
-            say_reading(context);
-            using enum BatchSender::Start;
-            BatchSender batch(results, reruns && earlier.jobs == 0 ? afresh : resume);
-            auto ended = batch.finish(put_named(context, batch, results));
-            if (earlier.jobs == 0) return ended;
-            if (!ended && api::is(ended.error(), broker::Reason::ticket_conflict))
-                ended.error().message += advice_on_other_input(context, earlier);
-            else if (earlier.finished == earlier.jobs && batch.sent() == earlier.jobs)
-                say_nothing_ran(context, earlier);
-            return ended;
-        }
-        auto outbox =
-            open_outbox(context, client, [&results](auto, auto ids) { results.note_sent(ids); });
-        results_ = &results;
-        auto sent = is_stream()
-                        ? put_stream(context, client, Progress::Where::nowhere, outbox, interrupt)
-                        : put_single(context, outbox);
-        results_ = nullptr;
-        if (!sent) sent.error() = with_quota_advice(context, client, target, sent.error());
-        if (outbox.sent() == 0) {
-            if (is_json) context.out << "{\"version\":1,\"results\":[]}\n";
-            if (!outbox.unknown().empty()) results.say_how_to_resume();
-            if (!interrupt.happened()) return sent;
-            context.status = exit_code::interrupted;
-            return {};
-        }
-        if (!sent)
-            context.err << "cmq: " << printable(with_retry_limit(context, sent.error()).message)
-                        << '\n';
-        auto finished = results.finish();
-        if (context.status == exit_code::interrupted) return {};
-        if (finished && !sent) context.status = exit_code::partial;
-        return finished;
-    }
-
-    Status put_named(Context& context, BatchSender& batch, ResultCollector& results) {
-        if (!is_stream()) {
-            auto job = CMQ_TRY(read_single(context));
-            return batch.add(std::move(job));
-        }
-        auto records = CMQ_TRY(open_records(context));
-        for (std::uint64_t number = 1;; ++number) {
-            auto record = CMQ_TRY(records.next());
-            if (!record) break;
-            if (number == 1) CMQ_TRY(check_first_record(*record));
-            auto job = position(number, records);
-            if (const auto filled = fill(context, std::move(*record), job); !filled)
-                return fail_in(has_nuls ? "job " + std::to_string(number)
-                                        : "line " + std::to_string(records.line()),
-                               filled.error());
-            CMQ_TRY(batch.add(std::move(job)));
-            if (!records.has_more_now()) CMQ_TRY(batch.flush());
-            if (!records.is_ended())
-                CMQ_TRY(
-                    results.collect([&] { return records.has_more_now() || records.is_ended(); }));
-        }
-        say_skipped(context, records);
+/// If sending fails half-way, it still waits for the jobs that were sent.
+Status Send::send_jobs(Context& context, Form form, client::Client& client,
+                       const Interrupt& interrupt) {
+    CMQ_TRY(find(client));
+    const bool is_json = form.format == Format::json;
+    ResultCollector results(context, std::move(form), client, interrupt, target, common.ticket,
+                            result_options);
+    if (!broker::is_ticket(common.ticket)) return send_named(context, client, results);
+    common.halt = result_options.halt;
+    auto outbox =
+        open_outbox(context, client, [&results](auto, auto ids) { results.note_sent(ids); });
+    results_ = &results;
+    auto sent = is_stream()
+                    ? put_stream(context, client, Progress::Where::nowhere, outbox, interrupt)
+                    : put_single(context, outbox);
+    results_ = nullptr;
+    if (!sent) sent.error() = with_quota_advice(context, client, target, sent.error());
+    if (outbox.sent() == 0) {
+        if (is_json) context.out << "{\"version\":1,\"results\":[]}\n";
+        if (!outbox.unknown().empty()) results.say_how_to_resume();
+        if (!interrupt.happened()) return sent;
+        context.status = exit_code::interrupted;
         return {};
     }
-};
+    if (!sent)
+        context.err << "cmq: " << printable(with_retry_limit(context, sent.error()).message)
+                    << '\n';
+    auto finished = results.finish();
+    if (context.status == exit_code::interrupted) return {};
+    if (finished && !sent) context.status = exit_code::partial;
+    return finished;
+}
+
+Status Send::add_job(const NamedBatch& batch, OutgoingMessage job) {
+    const bool is_stored = matcher_ && matcher_->match(job.body, job.line);
+    CMQ_TRY(before_job(batch));
+    if (!resumes || !is_stored) return batch.sender.add(std::move(job));
+    batch.sender.skip();
+    return {};
+}
+
+Status Send::read_jobs(const NamedBatch& batch) {
+    auto& context = batch.context;
+    if (!is_stream()) {
+        auto job = CMQ_TRY(read_single(context));
+        return add_job(batch, std::move(job));
+    }
+    auto records = CMQ_TRY(open_records(context));
+    for (std::uint64_t number = 1;; ++number) {
+        auto record = CMQ_TRY(records.next());
+        if (!record) break;
+        if (number == 1) CMQ_TRY(check_first_record(*record));
+        auto job = position(number, records);
+        if (const auto filled = fill(context, std::move(*record), job); !filled)
+            return fail_in(has_nuls ? "job " + std::to_string(number)
+                                    : "line " + std::to_string(records.line()),
+                           filled.error());
+        CMQ_TRY(add_job(batch, std::move(job)));
+        if (!records.has_more_now()) CMQ_TRY(batch.sender.flush());
+        if (!records.is_ended())
+            CMQ_TRY(batch.results.collect(
+                [&] { return records.has_more_now() || records.is_ended(); }));
+    }
+    say_skipped(context, records);
+    return {};
+}
+
+namespace {
 
 Record send_record(const std::string& queue, std::uint64_t imported) {
     return {{{{"queue", "QUEUE"}, queue}, {{"imported", "IMPORTED"}, imported}}};

@@ -1,21 +1,14 @@
 // `cmq with` runs a command beside brokers that exist only as long as it runs.
-#include <fcntl.h>
-#include <poll.h>
-#include <sys/prctl.h>
 #include <sys/signalfd.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <nlohmann/json.hpp>
-#include <set>
 
 #include "base/text.h"
 #include "cli/description.h"
@@ -26,6 +19,7 @@
 #include "cmd/commands.h"
 #include "cmd/messages/junit.h"
 #include "cmd/server/services.h"
+#include "cmd/server/temporary_brokers.h"
 #include "config/files.h"
 #include "flow/process/process_tree.h"
 #include "launch/announcing.h"
@@ -40,29 +34,7 @@ namespace fs = std::filesystem;
 using Words = std::vector<std::string>;
 using Variables = std::map<std::string, std::string>;
 
-constexpr std::string_view ours = "CMQ_";
 constexpr std::chrono::milliseconds start_poll{10};  // between two looks at a cluster that starts
-
-tl::unexpected<Error> cannot(const std::string& what) {
-    return fail(Code::io, "cannot " + what + ": " + std::strerror(errno));
-}
-
-/// Takes CMQ_ variables out of the environment: `cmq serve` would read them as options. Those
-/// of the timers, the account and --strict-aws stay, for all nodes.
-Variables take_variables() {
-    Variables taken;
-    for (char** at = environ; *at; ++at)
-        if (const std::string_view variable(*at); variable.starts_with(ours)) {
-            const auto end = std::min(variable.find('='), variable.size());
-            taken.emplace(variable.substr(0, end),
-                          variable.substr(std::min(end + 1, variable.size())));
-        }
-    for (const auto& [name, value] : taken)
-        if (name != "CMQ_ELECTION_TIMEOUT" && name != "CMQ_TIMER_SPEEDUP" &&
-            name != "CMQ_ACCOUNT_ID" && name != "CMQ_STRICT_AWS")
-            ::unsetenv(name.c_str());
-    return taken;
-}
 
 /// Returns both spellings of no_proxy with the broker's host added, as clients read either.
 Variables proxy_exceptions() {
@@ -76,164 +48,6 @@ Variables proxy_exceptions() {
     }
     return extended;
 }
-
-int status_of(int ended) { return WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended); }
-
-/// Runs brokers with `cmq serve --dev`. Their data is in a temporary directory that goes with them.
-/// For data that must stay, it has only a symbolic link.
-class Brokers {
-public:
-    /// Exit status and output of a broker that did not start.
-    struct Failure {
-        int status = 0;
-        std::string said{};
-    };
-
-    static Result<Brokers> make_directory() {
-        std::error_code none;
-        const auto temporary = fs::temp_directory_path(none);
-        if (none) return fail(Code::invalid, "TMPDIR names no directory");
-        auto pattern = (temporary / "cmq-with-XXXXXX").string();
-        if (!::mkdtemp(pattern.data())) return cannot("make " + pattern);
-        return Brokers(pattern);
-    }
-    Brokers(Brokers&& other) noexcept
-        : directory_(std::exchange(other.directory_, {})),
-          processes_(std::exchange(other.processes_, {})),
-          failure_(std::move(other.failure_)) {}
-    Brokers& operator=(Brokers&&) = delete;
-    ~Brokers() {
-        if (directory_.empty()) return;
-        std::error_code ignored;  // what is left is in the directory for temporary files
-        end(fs::is_symlink(directory_ / "1", ignored) ? SIGTERM : SIGKILL);
-        fs::remove_all(directory_, ignored);
-    }
-
-    /// Starts a broker, and returns when it is ready. errors  it ended, see failure(); or a signal
-    /// has come, which the Interrupt knows.
-    Status add(const Words& options, const fs::path& lasting_data = {}) {
-        const auto name = std::to_string(processes_.size() + 1);
-        const auto data = lasting_data.empty() ? directory_ / name : lasting_data;
-        if (!lasting_data.empty() && ::symlink(data.c_str(), (directory_ / name).c_str()) != 0)
-            return cannot("link to " + data.string());
-        const auto log = directory_ / (name + ".log");
-        std::array<int, 2> ready{};
-        if (::pipe2(ready.data(), O_CLOEXEC) != 0) return cannot("make a pipe");
-        std::error_code none;  // then nothing starts, which is reported
-        Words words{fs::read_symlink("/proc/self/exe", none),
-                    "serve",
-                    "--dev",
-                    "--data",
-                    data,
-                    "--port-file",
-                    ports(name),
-                    "--ready-fd",
-                    std::to_string(ready[1])};
-        words.insert(words.end(), options.begin(), options.end());
-        const auto started = start_apart(std::move(words), ready[1], log);
-        ::close(ready[1]);
-        if (started) processes_.push_back(*started);
-        const auto told = started ? wait_for(ready[0]) : Told::nothing;
-        ::close(ready[0]);
-        if (!started) return tl::unexpected(started.error());
-        if (told == Told::ready) return {};
-        if (told == Told::ended) {
-            int ended = 0;
-            ::waitpid(*started, &ended, 0);
-            processes_.pop_back();
-            failure_ = {status_of(ended), config::read_text(log).value_or("")};
-        }
-        return fail(Code::unavailable, "the broker did not start");
-    }
-
-    const fs::path& directory() const { return directory_; }
-    const std::optional<Failure>& failure() const { return failure_; }
-
-    Result<nlohmann::json> said_by(std::size_t number) const {
-        return nlohmann::json::parse(CMQ_TRY(config::read_text(ports(std::to_string(number)))));
-    }
-
-    /// Repeats the warnings of the first broker, which has applied the seed.
-    void show_warnings(std::ostream& err) const {
-        const auto said = config::read_text(directory_ / "1.log").value_or("");
-        for (const auto line : split(said, '\n'))
-            if (line.starts_with("cmq: warning: ") ||
-                line.find(" seed_entry_skipped ") != line.npos)
-                err << line << '\n';
-    }
-
-    /// Repeats what the brokers have logged for --strict-aws, each warning once.
-    void show_leniencies(std::ostream& err) const {
-        constexpr std::string_view event = " warning lenient ", key = " detail=\"";
-        std::set<std::string> details;
-        for (std::size_t number = 1; number <= processes_.size(); ++number) {
-            std::ifstream log(directory_ / (std::to_string(number) + ".log"));
-            for (std::string line; std::getline(log, line);)
-                if (const auto at = line.find(key); at != line.npos && line.find(event) < at)
-                    details.insert(line.substr(at + key.size(), line.rfind('"') - at - key.size()));
-        }
-        for (const auto& detail : details) err << "cmq: warning: --strict-aws: " << detail << '\n';
-    }
-
-    /// Returns the addresses of all listeners, separated by commas.
-    Result<std::string> listeners() const {
-        std::string all;
-        for (std::size_t number = 1; number <= processes_.size(); ++number) {
-            const auto said = CMQ_TRY(said_by(number));
-            for (const std::string scheme : {"https", "http", "tcp", "tcps"})
-                all += ',' + scheme + "://127.0.0.1:" + said.at(scheme).dump();
-        }
-        return all.substr(1);
-    }
-
-    /// Stops the brokers cleanly, and returns their directory, which stays.
-    fs::path keep() {
-        end(SIGTERM);
-        return std::exchange(directory_, {});
-    }
-
-private:
-    explicit Brokers(fs::path directory) : directory_(std::move(directory)) {}
-
-    enum class Told { ready, ended, nothing };  // nothing: a signal came first
-
-    static Told wait_for(int ready) {
-        std::array<pollfd, 2> watched{pollfd{ready, POLLIN, 0},
-                                      pollfd{Interrupt::noted(), POLLIN, 0}};
-        while (::poll(watched.data(), watched.size(), -1) < 0 && errno == EINTR) continue;
-        char byte = 0;
-        if (watched[0].revents == 0) return Told::nothing;
-        return ::read(ready, &byte, 1) == 1 ? Told::ready : Told::ended;
-    }
-
-    fs::path ports(const std::string& name) const { return directory_ / (name + ".json"); }
-
-    /// Starts a broker in a process group of its own, so that Ctrl-C reaches only the command. The
-    /// broker is killed when this process ends, however that ends.
-    static Result<pid_t> start_apart(Words words, int ready, const fs::path& log) {
-        const int out = ::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-        if (out < 0) return cannot("write " + log.string());
-        const auto parent = ::getpid();
-        const auto id = start_program(std::move(words), {}, [=] {
-            return ::setpgid(0, 0) == 0 && ::prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
-                   ::getppid() == parent && ::fcntl(ready, F_SETFD, 0) == 0 &&
-                   ::dup2(out, STDOUT_FILENO) >= 0 && ::dup2(out, STDERR_FILENO) >= 0;
-        });
-        ::close(out);
-        return id;
-    }
-
-    void end(int signal) {
-        for (const auto process : processes_)
-            for (const int number : {signal, SIGCONT}) ::kill(process, number);
-        for (const auto process : std::exchange(processes_, {}))
-            while (::waitpid(process, nullptr, 0) < 0 && errno == EINTR) continue;
-    }
-
-    fs::path directory_;  // empty: not ours to remove
-    std::vector<pid_t> processes_;
-    std::optional<Failure> failure_{};
-};
 
 struct With final : Command {
     With() : Command("with", "Run a command with a temporary broker") {}
@@ -373,8 +187,8 @@ struct With final : Command {
         auto given = take_variables();
         given.erase("CMQ_INVITE");
         given.erase("CMQ_CONTEXT");  // names another broker, as do those that are replaced below
-        (void)block_signals();       // those that an Interrupt leaves alone
-        auto brokers = CMQ_TRY(Brokers::make_directory());
+        (void)block_stop_signals();  // those that an Interrupt leaves alone
+        auto brokers = CMQ_TRY(TemporaryBrokers::make_directory());
         Result<Variables> variables;
         {
             const Interrupt interrupt([] {});
@@ -409,7 +223,7 @@ struct With final : Command {
         return {};
     }
 
-    void explain_junit(const std::string& cause, const Brokers& brokers) const {
+    void explain_junit(const std::string& cause, const TemporaryBrokers& brokers) const {
         explain_unfinished_junit(junit_file_of(words), cause,
                                  read_service_logs(brokers.directory()));
     }
@@ -430,9 +244,10 @@ struct With final : Command {
     /// Runs the command once the services are ready, and returns the exit status.
     Result<int> run_beside(ServiceGroup& services, const std::vector<ReadyCondition>& conditions,
                            const Variables& variables) {
-        const auto signals = block_signals();
+        const auto signals = block_stop_signals();
         const Descriptor pending(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
-        if (!pending.is_open()) return cannot("watch for signals");
+        if (!pending.is_open())
+            return fail(Code::io, std::string("cannot watch for signals: ") + std::strerror(errno));
         if (init) CMQ_TRY(run_init(services, variables, pending.get()));
         if (!service_commands.empty() && !is_interrupted)
             CMQ_TRY(start_services(services, conditions, variables, signals));
@@ -506,7 +321,7 @@ struct With final : Command {
         return signal == SIGHUP ? hang_up.sa_handler != SIG_IGN : signal > 0 && signal != SIGCHLD;
     }
 
-    static void warn_of_leftovers(std::ostream& err, const Brokers& brokers) {
+    static void warn_of_leftovers(std::ostream& err, const TemporaryBrokers& brokers) {
         constexpr std::chrono::milliseconds grace{250};  // for a `kill` without a `wait`
         if (!ProcessTree::check_available()) return;
         ProcessTree left("CMQ_WITH=" + brokers.directory().string());
@@ -516,7 +331,7 @@ struct With final : Command {
             << "; start them with --service to have them stopped\n";
     }
 
-    static Status pass_on(Context& context, const Brokers::Failure& failure) {
+    static Status pass_on(Context& context, const TemporaryBrokers::Failure& failure) {
         context.status = failure.status;
         context.err << failure.said;
         if (failure.said.empty())
@@ -524,17 +339,8 @@ struct With final : Command {
         return {};
     }
 
-    static sigset_t block_signals() {
-        sigset_t signals;
-        sigemptyset(&signals);
-        for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGCHLD})
-            sigaddset(&signals, number);
-        ::sigprocmask(SIG_BLOCK, &signals, nullptr);
-        return signals;
-    }
-
     /// Starts all nodes, and returns the variables for the command.
-    Result<Variables> start_all(const Context& context, Brokers& brokers,
+    Result<Variables> start_all(const Context& context, TemporaryBrokers& brokers,
                                 const Interrupt& interrupt) const {
         Words options{"--port", std::to_string(port.value_or(0))};
         if (http_port) options.insert(options.end(), {"--http-port", std::to_string(*http_port)});

@@ -17,6 +17,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
+constexpr auto start_of_dev = "cmq serve --dev --background";
+
 /// Returns the command that starts the broker of `directory`, if that has `port` and does not run.
 std::optional<std::string> start_command(store::Files& files, const fs::path& directory,
                                          std::uint16_t port) {
@@ -41,7 +43,7 @@ std::optional<std::string> start_command(store::Files& files, const fs::path& di
     const bool has_port = stored ? is_among(stored->https, stored->http, stored->tcp, stored->tcps)
                                  : is_among(usual, usual + 1, usual + 2, usual + 4);
     if (!has_port || !cluster::has_identity(files, data).value_or(false)) return {};
-    return "cmq serve --dev --background" + data_option(data);
+    return start_of_dev + data_option(data);
 }
 
 }  // namespace
@@ -66,6 +68,10 @@ std::optional<std::string> how_to_restart(const std::string& url, const fs::path
     for (const auto& directory : directories)
         if (auto command = start_command(*files, directory, port)) return command;
     return {};
+}
+
+bool is_stopped_dev_broker(const std::string& url, const fs::path& ca_file) {
+    return how_to_restart(url, ca_file) == start_of_dev;
 }
 
 }  // namespace cmq::cmd

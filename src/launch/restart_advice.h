@@ -15,4 +15,8 @@ std::string data_option(const std::filesystem::path& data);
 std::optional<std::string> how_to_restart(const std::string& url,
                                           const std::filesystem::path& ca_file);
 
+/// Returns whether `url` is that of the development broker in the usual directory, which does not
+/// run.
+bool is_stopped_dev_broker(const std::string& url, const std::filesystem::path& ca_file);
+
 }  // namespace cmq::cmd

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "base/text_input.h"
 #include "cli/cli.h"
+#include "cli/temporary_broker.h"
 #include "cluster/join/identity.h"
 #include "config/contexts.h"
 #include "config/files.h"
@@ -189,6 +190,7 @@ Result<std::vector<auth::Credential>> dev_keys(store::Files& files, const ServeO
 Status prepare_dev(store::Files& files, const ServeOptions& asked, LocalBroker& local) {
     auto& options = local.options;
     options.dev = true;
+    options.is_untraced = !config::environment_value(part_of_run_variable).empty();
     options.on_reset = [] { ::kill(::getpid(), reset_signal); };
     options.listen = "localhost";
     options.own_user_only = asked.listen.empty();

@@ -306,6 +306,12 @@ void fields(auto& visit, Extends<TicketCounts> auto& counts) {
     visit(16, counts.is_read);
 }
 
+void fields(auto& visit, Extends<JobDigests> auto& page) {
+    visit(1, "jobNum", page.jobs);
+    visit(2, "digestList", page.digests);
+    visit(3, "states", page.states);
+}
+
 void fields(auto& visit, Extends<TicketList> auto& list) {
     visit(1, "ticketList", list.tickets);
     visit(2, "nextSequence", list.next);

@@ -101,7 +101,7 @@
 //         a ticket can be deleted by its age; every drain skips uncommitted transactions
 //         watchers change no answer to a publish; a publish that nobody takes is traced
 //         a schedule waits for room; a damaged FIFO message counts as dropped
-//         a development broker traces a large request as one event
+//         a development broker traces a large request as one event; the question ListJobDigests
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

@@ -92,6 +92,17 @@ struct TicketCounts {
     bool has_ended() const { return (is_complete || is_halted) && finished >= jobs; }
 };
 
+/// How far a job has come. `failed` stands for every end without success.
+enum class JobState : std::uint8_t { waiting, begun, succeeded, failed };
+inline constexpr std::string_view job_state_letters = "wbsf";
+
+/// A page of a named ticket's jobs, by which a sender finds the lines that it has sent before.
+struct JobDigests {
+    std::uint64_t jobs = 0;              // of the whole ticket
+    std::vector<std::string> digests{};  // JobResult::digest, in decimal
+    std::string states{};                // one of job_state_letters for each digest
+};
+
 struct TicketList {
     std::vector<TicketCounts> tickets{};
     std::optional<std::uint64_t> next{};  // where the next page starts; nothing: this is the last

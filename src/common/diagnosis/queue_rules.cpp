@@ -196,9 +196,6 @@ Advice advice_on_drop(const Report& report, const QueueFacts& queue, const std::
     if (reason == "backlog_limit")
         return {"the backlog was at its limit",
                 report.set(holder, "--max-messages none --max-size none")};
-    if (reason == "final_answer" && queue.type == Type::queue)
-        return {"their last attempt failed; a job counts even if cmq results --retry has rerun it",
-                add_dead_letter_queue(report, queue)};
     if (reason == "final_answer")
         return {"their last attempt failed", add_dead_letter_queue(report, queue)};
     if (reason == "undecided_transaction")
@@ -222,6 +219,8 @@ Advice advice_on_drop(const Report& report, const QueueFacts& queue, const std::
 
 void check_losses(Report& report, const QueueFacts& queue) {
     for (const auto& drop : queue.drops) {
+        // In a queue, only a job ends so, and its ticket has the failure.
+        if (drop.reason == "final_answer" && queue.type == Type::queue) continue;
         const auto [why, remedy] = advice_on_drop(report, queue, drop.reason);
         report.add(queue, {"messages-dropped",
                            title_of(queue) + " dropped " + counted(drop.messages, "message") +

@@ -991,6 +991,13 @@ struct ReadTicket {
 
     QueryTraits traits() const { return queue_query(format_19, queue, ticket_needs); }
 };
+/// Ours: the jobs of a named ticket behind `after`. The answer is JobDigests. Since version 21.
+struct ListJobDigests {
+    std::string_view queue{}, ticket{};
+    std::uint64_t after = 0;
+
+    QueryTraits traits() const { return queue_query(format_21, queue, ticket_needs); }
+};
 /// Ours: a page of the tickets of a queue that the caller may see. Since version 17.
 struct ListTickets {
     std::string_view queue{};
@@ -1043,14 +1050,13 @@ struct RetiredQuestion {
                            any_key);
     }
 };
-using AnyQuestion =
-    OneQueryOf<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
-               ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
-               FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
-               ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
-               ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
-               RetiredQuestion<30>, DescribeFlow, RetiredQuestion<32>, RetiredQuestion<33>,
-               PeekRestore, CheckCancelled, PeekLongestRunning, ListNames, FindSubscriptions>;
+using AnyQuestion = OneQueryOf<
+    ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription, ListSubscriptions,
+    Describe, ListSchedules, CountQueues, Watch, ListSchedulePage, FindMessages, ListNamespaces,
+    ListKeys, ListAudit, ReadOutbox, MatchSubscriptions, ListOutboxes, ListKeyLinks, ProbeTargets,
+    GetResults, DescribeActivity, ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket,
+    ListTickets, RetiredQuestion<30>, DescribeFlow, RetiredQuestion<32>, RetiredQuestion<33>,
+    PeekRestore, CheckCancelled, PeekLongestRunning, ListNames, FindSubscriptions, ListJobDigests>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

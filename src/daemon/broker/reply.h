@@ -159,7 +159,7 @@ using AnyReply =
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
                  KeyChanged, KeysDeclared, AuditPage, Rotated, ShardState, ShardPlan, OutboxList,
                  TargetsProbed, Activity, ShardContents, ConsumerList, ShardFacts, Diagnosis,
-                 TrafficHistory, TicketList, RetiredReply, FlowList, CancelledHandles>;
+                 TrafficHistory, TicketList, RetiredReply, FlowList, CancelledHandles, JobDigests>;
 struct Reply : LargeVariant<AnyReply> {
     using LargeVariant::LargeVariant;
 };

@@ -18,7 +18,7 @@ Status Host::open_stores() {
     options_.group.directory = options_.directory.string();
     const broker::Options state{.newest = options_.group.newest_format,
                                 .planted = options_.planted,
-                                .traces_all = options_.group.development};
+                                .traces_all = options_.group.traces_all};
     store_ =
         CMQ_TRY(StateStore::open(files_, {state_folder(options_.directory), state, ports_.fatal}));
     options_.log.directory = options_.directory / "log";

@@ -64,7 +64,8 @@ Decoder start_rotation, finish_rotation, set_scale, plan_shard, match_subscripti
 Decoder describe_node, get_traffic;
 Decoder cancel_split, remove_shard;
 Decoder restore_messages, peek_restore, check_cancelled, peek_longest_running;
-Decoder list_consumers, get_results, delete_results, read_ticket, list_tickets, change_ticket;
+Decoder list_consumers, get_results, delete_results, read_ticket, list_job_digests, list_tickets,
+    change_ticket;
 }  // namespace decoders
 
 namespace encoders {
@@ -131,6 +132,7 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"GetResults", in::get_results, out::results},
     {"DeleteResults", in::delete_results, out::nothing},
     {"ReadTicket", in::read_ticket, out::results},
+    {"ListJobDigests", in::list_job_digests, out::listed},
     {"ListTickets", in::list_tickets, out::listed},
     {"ChangeTicket", in::change_ticket, out::listed},
     {"CreateSchedule", in::create_schedule, out::nothing},

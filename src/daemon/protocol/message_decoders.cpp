@@ -474,6 +474,13 @@ Decoded<Call> read_ticket(const Fields& fields, broker::Namespace space) {
     return call_of(space, broker::Question{std::move(question)});
 }
 
+Decoded<Call> list_job_digests(const Fields& fields, broker::Namespace space) {
+    broker::ListJobDigests question{CMQ_TRY(queue_name(fields))};
+    question.ticket = CMQ_TRY(any_ticket_of(fields));
+    question.after = CMQ_TRY(unsigned_or_zero(fields, "afterJob"));
+    return call_of(space, broker::Question{question});
+}
+
 Decoded<Call> list_tickets(const Fields& fields, broker::Namespace space) {
     broker::ListTickets question{CMQ_TRY(queue_name(fields))};
     question.from = CMQ_TRY(unsigned_or_zero(fields, "startSequence"));

@@ -113,6 +113,7 @@ public:
 
 private:
     Status take_value(const std::string& word);
+    std::string hint_at_extra_word();
     Slot* find_option(const std::string& name);
     Slot* next_positional();
     Slot* slot_behind();
@@ -146,15 +147,24 @@ Status Sorting::take(const Words& words) {
     return {};
 }
 
+std::string Sorting::hint_at_extra_word() {
+    const auto has = [this](std::string_view name) {
+        return std::ranges::any_of(slots_,
+                                   [name](const Slot& one) { return one.argument->name == name; });
+    };
+    if (!slot_behind()) return has("body") ? "; put quotes around text that contains spaces" : "";
+    return std::string("; a program to run goes after --") +
+           (has("queue")
+                ? ". To serve several queues, start a worker for each, or use one queue with "
+                  "--priorities --fair"
+                : "");
+}
+
 Status Sorting::take_value(const std::string& word) {
     auto* slot = next_positional();
-    const bool has_body =
-        std::ranges::any_of(slots_, [](const Slot& one) { return one.argument->name == "body"; });
     if (!slot)
-        return fail(Code::invalid, in_quotes(word) + " is one argument too many" +
-                                       (slot_behind() ? "; a program to run goes after --"
-                                        : has_body ? "; put quotes around text that contains spaces"
-                                                   : ""));
+        return fail(Code::invalid,
+                    in_quotes(word) + " is one argument too many" + hint_at_extra_word());
     slot->values.push_back(word);
     return {};
 }

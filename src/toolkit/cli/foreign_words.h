@@ -33,7 +33,7 @@ inline constexpr ForeignWord foreign_nouns[]{
 /// Maps other tools' commands ("ping") and subcommands ("rm") to cmq's, for "did you mean" hints. A
 /// row never suggests a command that destroys more data than the other tool's command does.
 inline constexpr ForeignWord foreign_commands[]{
-    {"start|up|run|dev|server|broker|daemon|server run|server start|broker start", "serve",
+    {"start|up|dev|server|broker|daemon|server run|server start|broker start", "serve",
      "--dev needs no configuration"},
     {"down|shutdown|server stop|broker stop", "stop"},
     {"restart|reload", "", "run cmq stop, then start it again; see: cmq serve --help"},

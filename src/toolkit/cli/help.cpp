@@ -22,7 +22,7 @@ constexpr std::array topics{
     Topic{"serve, stop, init, certificate", "run, stop or set up a broker"},
     Topic{"with, reset, expect, apply", "test brokers, assertions and seed files"},
     Topic{"clock, wait, chaos, bench", "control time, inject faults, measure speed"},
-    Topic{"send, receive, results", "send and receive messages and jobs"},
+    Topic{"send, receive, run, results", "send and receive messages; run jobs"},
     Topic{"publish, subscribe, transaction", "use topics; commit or roll back sends"},
     Topic{"queue, topic, subscription", "create, list, show, change, delete"},
     Topic{"delete, release, extend", "act on a message by its receipt handle"},

@@ -40,6 +40,7 @@ public:
     ~Interrupt() override;
 
     bool happened() const override { return happened_; }
+    int number() const { return static_cast<int>(number_); }  // of the first signal; 0: none
     bool is_urgent() const override;
     /// A descriptor that is readable after a signal, or once the reader of the output has gone. -1:
     /// there is no Interrupt at the moment.
@@ -59,7 +60,7 @@ private:
     int ended_ = -1;    // eventfd, readable when the watcher must end
     std::atomic<std::chrono::steady_clock::time_point> at_{};  // first signal; set before happened_
     std::atomic<bool> happened_ = false;
-    std::uint32_t number_ = 0;  // of the first signal; used by the watcher only
+    std::atomic<std::uint32_t> number_ = 0;
     std::thread watcher_;
 };
 

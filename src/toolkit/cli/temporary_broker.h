@@ -14,6 +14,10 @@
 
 namespace cmq::cmd {
 
+/// `cmq run` sets this variable for its broker, which then keeps no traces, and for its worker,
+/// which then leaves it to the sender to name failed jobs. No job sees it.
+inline constexpr auto part_of_run_variable = "_CMQ_PART_OF_RUN";
+
 /// Writes and locks a file that lists the comma-separated `endpoints` of the temporary broker of
 /// `cmq with`. The broker counts as running while the returned descriptor is open.
 Result<Descriptor> mark_temporary_broker(const std::filesystem::path& directory,

@@ -707,6 +707,10 @@ Result<ResultPage> decode_results(std::string_view answer) {
     return page;
 }
 
+Result<broker::JobDigests> decode_job_digests(std::string_view answer) {
+    return listed_in<broker::JobDigests>(CMQ_TRY(fields_of(answer)));
+}
+
 Result<broker::TicketList> decode_tickets(std::string_view answer) {
     return listed_in<broker::TicketList>(CMQ_TRY(fields_of(answer)));
 }

@@ -54,6 +54,7 @@ Result<std::vector<Schedule>> decode_schedules(std::string_view answer);
 Result<Moved> decode_moved(std::string_view answer);
 Result<std::uint64_t> decode_count(std::string_view answer, const char* name);
 Result<std::vector<TrackEvent>> decode_track(std::string_view answer);
+Result<broker::JobDigests> decode_job_digests(std::string_view answer);
 Result<broker::TicketList> decode_tickets(std::string_view answer);
 Result<broker::ConsumerList> decode_consumers(std::string_view answer);
 Result<broker::CancelledHandles> decode_cancelled(std::string_view answer);

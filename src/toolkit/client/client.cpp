@@ -505,6 +505,13 @@ Status Ticket::end_input(std::uint64_t jobs) {
     return {};
 }
 
+Result<broker::JobDigests> Ticket::digests_after(std::uint64_t job) {
+    auto parameters = parameters_;
+    parameters.emplace_back("afterJob", std::to_string(job));
+    return decode_job_digests(
+        CMQ_TRY(session_.call("ListJobDigests", parameters, Repeat::elsewhere)));
+}
+
 Status Ticket::rerun() {
     CMQ_TRY(change("rerun", 0));
     return {};

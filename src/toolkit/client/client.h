@@ -291,6 +291,7 @@ public:
     /// Stores those of the jobs from SendOptions::first_job on that the ticket lacks.
     Status send(std::span<const std::string> bodies, SendOptions options);
     Status end_input(std::uint64_t jobs);
+    Result<broker::JobDigests> digests_after(std::uint64_t job);  // needs format 21
     /// Queues some of the jobs behind `after` again that have ended without success.
     Result<Moved> retry(std::uint64_t after, std::int64_t halt);
     /// Deletes the ticket if it has ended (TicketCounts::has_ended).

@@ -45,11 +45,12 @@ inline std::string broken_runs(const cmd::receiving::State& state,
         const auto* start = std::get_if<Start>(&task.work);
         if (start == nullptr) continue;
         if (start->keys.size() > rules.batch) return "a batch is too large";
-        if (rules.may_share_run && !state.slots[task.slot].waiting.empty())
+        if (rules.obstacle_to_sharing && !state.slots[task.slot].waiting.empty())
             return "a message waits behind a batch";
         for (const auto& message : start->messages) {
             if (must_run_alone(*message) && active > 1) return "a lone job has company";
-            if (start->keys.size() > 1 && rules.may_share_run && !rules.may_share_run(*message))
+            if (start->keys.size() > 1 && rules.obstacle_to_sharing &&
+                !rules.obstacle_to_sharing(*message).empty())
                 return "a message shares a run that it must not";
         }
     }

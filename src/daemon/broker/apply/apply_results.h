@@ -97,6 +97,7 @@ Outcome on(Core& core, const Context& context, const DeleteResults& command);
 Outcome on(Core& core, const Context& context, const ChangeTicket& command);
 Outcome on(Core& core, const Context& context, const ReadTicket& question);
 Outcome on(Core& core, const Context& context, const ListTickets& question);
+Outcome on(Core& core, const Context& context, const ListJobDigests& question);
 /// Returns whether `held` is a job of a ticket that the caller may use by its name.
 bool is_own_job(Core& core, const Context& context, const Queue& queue, const Held& held);
 Outcome read_results(Core& core, Namespace space, const GetResults& question, Stamp now);

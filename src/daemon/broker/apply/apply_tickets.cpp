@@ -194,6 +194,16 @@ Outcome retry_ticket(Core& core, const Context& context, Queue& queue, Queue& ti
     return changed;
 }
 
+JobState state_of_job(Core& core, Queue& queue, const TicketEntry& entry) {
+    const auto& result = entry.result();
+    if (!is_unfinished(core, queue, entry))
+        return has_succeeded(result) ? JobState::succeeded : JobState::failed;
+    const auto* held = queue.held.find(result.sequence);
+    const bool has_begun =
+        result.attempts + result.redeliveries > 0 || (held && held->receives > 0);
+    return has_begun ? JobState::begun : JobState::waiting;
+}
+
 /// Collects results up to the size of an answer.
 struct ResultPageBuilder {
     Core& core;
@@ -294,18 +304,33 @@ Outcome on(Core& core, const Context& context, const ChangeTicket& command) {
 Outcome on(Core& core, const Context& context, const ListTickets& question) {
     auto& queue = *CMQ_TRY(core.look_up(context.space, question.queue));
     auto tickets = tickets_of(core, queue);
-    std::ranges::sort(tickets, {}, &Queue::id);
+    std::erase_if(tickets, [&](const Queue* ticket) {
+        return ticket->id().value < question.from ||
+               !may_name_ticket(core, context, queue, *ticket);
+    });
+    const auto sorted = std::min<std::size_t>(tickets.size(), result_page_max + 1);
+    std::ranges::partial_sort(tickets, tickets.begin() + sorted, {}, &Queue::id);
     TicketList list{.can_halt = true};
-    for (const auto* ticket : tickets) {
-        if (ticket->id().value < question.from || !may_name_ticket(core, context, queue, *ticket))
-            continue;
-        if (list.tickets.size() == result_page_max) {
-            list.next = ticket->id().value;
-            break;
-        }
+    if (sorted > result_page_max) list.next = tickets[result_page_max]->id().value;
+    tickets.resize(std::min<std::size_t>(sorted, result_page_max));
+    for (const auto* ticket : tickets)
         list.tickets.push_back(describe_ticket(core, queue, *ticket, context.now));
-    }
     return list;
+}
+
+Outcome on(Core& core, const Context& context, const ListJobDigests& question) {
+    auto& queue = *CMQ_TRY(core.look_up(context.space, question.queue));
+    auto* ticket = CMQ_TRY(open_ticket(core, context, queue, question.ticket));
+    if (!ticket || !keeps_inputs(*ticket)) return refuse(Reason::ticket_missing);
+    JobDigests page{count_jobs(*ticket)};
+    for (auto job = question.after; job < page.jobs && page.digests.size() < jobs_per_command;
+         ++job) {
+        const auto entry = result_entry(core, *ticket, job);  // A repair may have given it up.
+        const auto state = entry ? state_of_job(core, queue, *entry) : JobState::failed;
+        page.digests.push_back(std::to_string(entry ? entry->result().digest : 0));
+        page.states += job_state_letters[static_cast<std::size_t>(state)];
+    }
+    return page;
 }
 
 Outcome on(Core& core, const Context& context, const ReadTicket& question) {

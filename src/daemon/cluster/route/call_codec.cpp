@@ -92,6 +92,9 @@ void call_fields(auto& visit, MaybeConst<broker::GetResults> auto& v) { visit(v.
 void call_fields(auto& visit, MaybeConst<broker::ReadTicket> auto& v) {
     visit(v.queue, v.ticket, v.after, v.jobs);
 }
+void call_fields(auto& visit, MaybeConst<broker::ListJobDigests> auto& v) {
+    visit(v.queue, v.ticket, v.after);
+}
 void call_fields(auto& visit, MaybeConst<broker::ListTickets> auto& v) { visit(v.queue, v.from); }
 void call_fields(auto& visit, MaybeConst<broker::WatchCursor> auto& v) {
     visit(v.term, v.watch, v.queue, v.complete_from, v.epoch, v.next);

@@ -61,6 +61,7 @@ struct GroupOptions {
     broker::NodeEntry self;    // this node's row in the directory
     std::uint64_t seed = 0;    // different on each node and at each start of a group
     bool development = false;  // its clock may be stopped (`cmq clock`)
+    bool traces_all = false;
     broker::FormatVersion newest_format = broker::newest_format();  // that this program knows
     Planted planted = Planted::none;
     int timer_speedup = 1;  // see node::Options

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "api/attributes.h"
@@ -87,8 +88,11 @@ StallCause cause_of_stall(client::Client& client, const std::string& name) {
             obstacle + ' ' + job->id + ' ' + std::to_string(doublings)};
 }
 
-Status await_empty(client::Client& client, const std::string& queue, Steady deadline,
-                   std::ostream& notices) {
+namespace {
+
+/// Returns the queue's details from the look that has found it empty.
+Result<client::QueueDetails> await_one(client::Client& client, const std::string& queue,
+                                       Steady deadline, std::ostream& notices) {
     constexpr std::chrono::milliseconds pause_min{10}, pause_max{250}, last_look{1'000};
     auto& scheduler = system_scheduler();
     auto stalled_since = scheduler.steady();
@@ -98,10 +102,7 @@ Status await_empty(client::Client& client, const std::string& queue, Steady dead
         const auto status =
             CMQ_TRY(explain(client, "wait for", queue, queue_status(client, queue)));
         const auto& its = status.details;
-        if (status.is_empty) {
-            if (its.delayed > 0) notices << "cmq: " << printable(left_behind(its, queue)) << '\n';
-            return {};
-        }
+        if (status.is_empty) return its;
         const auto now = scheduler.steady();
         if (now >= deadline)
             return fail(Code::timed_out, work_left(its, cause_of_stall(client, queue).text));
@@ -118,6 +119,31 @@ Status await_empty(client::Client& client, const std::string& queue, Steady dead
         if (const auto woken = scheduler.steady(); deadline - woken < last_look)
             client.set_deadline(std::max(deadline, woken) + last_look);
     }
+}
+
+}  // namespace
+
+/// A stage stores its output before it deletes its job. So if no queue has got a message between
+/// two rounds that found all empty, there was a moment without work.
+Status await_empty(client::Client& client, const std::vector<std::string>& queues, Steady deadline,
+                   std::ostream& notices) {
+    const auto arrivals = [](const client::QueueDetails& queue) {
+        return std::pair(queue.sent, queue.generation);
+    };
+    std::vector<client::QueueDetails> last, seen;
+    // A mistyped name should not have to wait for the queues before it.
+    for (const auto& queue : queues | std::views::drop(1))
+        CMQ_TRY(explain(client, "wait for", queue, client.queue(queue)));
+    do {
+        if (!last.empty() && system_scheduler().steady() >= deadline)
+            return fail(Code::timed_out, "the queues were not empty at the same time");
+        last = std::exchange(seen, {});
+        for (const auto& queue : queues)
+            seen.push_back(CMQ_TRY(await_one(client, queue, deadline, notices)));
+    } while (queues.size() > 1 && !std::ranges::equal(seen, last, {}, arrivals, arrivals));
+    for (const auto& its : seen)
+        if (its.delayed > 0) notices << "cmq: " << printable(left_behind(its, its.name)) << '\n';
+    return {};
 }
 
 }  // namespace cmq::cmd

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <ostream>
 #include <string>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/result.h"
@@ -41,9 +42,10 @@ struct StallCause {
 /// Returns why queue `name` makes no progress, and names the job that has run longest.
 StallCause cause_of_stall(client::Client& client, const std::string& name);
 
-/// Waits until the queue is empty. If the queue makes no progress, prints the cause to `notices`.
-/// errors  timed_out: the queue is not empty at `deadline`; any broker error, with advice added.
-Status await_empty(client::Client& client, const std::string& queue, Steady deadline,
+/// Waits until all `queues` are empty at the same time. If one makes no progress, prints the cause
+/// to `notices`. errors  timed_out: a queue is not empty at `deadline`; any broker error, with
+/// advice added.
+Status await_empty(client::Client& client, const std::vector<std::string>& queues, Steady deadline,
                    std::ostream& notices);
 
 }  // namespace cmq::cmd

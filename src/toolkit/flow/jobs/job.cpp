@@ -226,9 +226,8 @@ Result<JobRun> JobRunner::run_for_batch(std::span<const client::Message> message
 }
 
 OutputReader JobRunner::output_reader(const client::Message& message) {
-    constexpr auto body_and_line_end = static_cast<std::size_t>(broker::max_message_bytes.most) + 2;
-    const auto most =
-        options_.rules.output_to.empty() ? message.output_bytes_max : body_and_line_end;
+    const auto& rules = options_.rules;
+    const auto most = rules.output_to.empty() ? message.output_bytes_max : rules.output_bytes_max();
     if (most > 0)
         return [this, &report = run_.report, most,
                 prints = is_printed(message)](std::string_view bytes) {
@@ -411,10 +410,15 @@ JobFailure JobRunner::stop(Child& child, JobFailure failure) const {
 
 }  // namespace
 
-bool may_share_run(const JobRules& rules, Coding coding, const client::Message& message) {
-    if (message.attempt.is_redelivery || message.attempt.is_last) return false;
+std::string_view obstacle_to_sharing(const JobRules& rules, Coding coding,
+                                     const client::Message& message) {
+    if (message.output_bytes_max > 0) return "its sender waits for its own result";
+    if (message.attempt.is_redelivery) return "it was delivered before";
+    if (message.attempt.is_last) return "this is its last attempt; see --max-receives of the queue";
     const auto body = decoded_body(coding, message);
-    return body && body->find(rules.body_as_argument ? '\0' : '\n') == std::string::npos;
+    if (!body) return not_base64;
+    if (body->find(rules.body_as_argument ? '\0' : '\n') == std::string::npos) return {};
+    return rules.body_as_argument ? "its body has a NUL byte" : "its body has a newline";
 }
 
 Result<JobRun> run_job(const JobOptions& options, const Environment& environment,
@@ -446,7 +450,7 @@ std::optional<client::RunReport> report_for(const client::Message& message, cons
     return report;
 }
 
-std::string job_name(const client::Message& message) {
+std::string job_name(const client::KnownMessage& message) {
     constexpr std::size_t shown_bytes = 60;
     const std::string_view body = message.body;
     if (body.size() <= shown_bytes) return in_quotes(printable(body));

@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/limits.h"
 #include "base/result.h"
 #include "cli/replace/placeholders.h"
 #include "client/messages.h"
@@ -34,6 +35,8 @@ class WarmFunction;
 enum class Coding { none, base64 };
 /// The reason that a dead letter shows if its body could not be decoded.
 inline constexpr std::string_view not_base64 = "the body is not base64";
+
+inline constexpr broker::Range programs_at_once{1, 256, 1};
 
 struct JobRules {
     static constexpr auto grace_period = Child::grace_default;  // between SIGTERM and SIGKILL
@@ -54,8 +57,15 @@ struct JobRules {
     bool has_one_output = false;  // cmq's standard output and standard error are the same file.
     /// The most bodies that a plain program gets, as lines or arguments; unset: one, as it is.
     std::optional<std::uint32_t> batch_size{};
-    bool has_terminal = false;  // A person reads cmq's standard error.
+    bool has_terminal = false;    // A person reads cmq's standard error.
+    bool sends_lines = false;     // Each line of the output becomes a message of `output_to`.
+    bool is_part_of_run = false;  // The sender shares cmq's standard error, and names failed jobs.
 
+    /// Returns the most output that is kept for `output_to`; a single body may have a line end.
+    std::size_t output_bytes_max() const {
+        return sends_lines ? 16U << 20U
+                           : static_cast<std::size_t>(broker::max_message_bytes.most) + 2;
+    }
     /// Returns whether the program gets its messages as a plain batch or as an event.
     bool has_batches() const { return batch_size || lambda; }
 };
@@ -96,9 +106,9 @@ inline tl::unexpected<Error> stream_closed(const std::string& name) {
     return fail(Code::io, "standard " + name + " is closed; nothing more is received");
 }
 
-/// Returns whether `message` may be one of several in a plain batch: it is on a first attempt that
-/// is not its last, and its body can be one line or one argument.
-bool may_share_run(const JobRules& rules, Coding coding, const client::Message& message);
+/// Returns why `message` cannot be one of several in a plain batch; empty: it can.
+std::string_view obstacle_to_sharing(const JobRules& rules, Coding coding,
+                                     const client::Message& message);
 
 /// Runs the worker's program once for `messages`, of which only a batch has several. `function` is
 /// the serverless function process that runs the job, or null if no serverless runtime is emulated.
@@ -114,7 +124,7 @@ bool names_message_variable(std::string word);
 std::optional<client::RunReport> report_for(const client::Message& message, const JobRun& run);
 
 /// Returns a job's name for output: the start of its body in quotes, safe for a terminal.
-std::string job_name(const client::Message& message);
+std::string job_name(const client::KnownMessage& message);
 
 /// Returns the job log's JSON lines, one per message, for a run that began at `started`.
 std::string job_log_lines(const std::string& queue, std::span<const client::Message> messages,

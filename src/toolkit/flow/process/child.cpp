@@ -17,6 +17,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <mutex>
 #include <set>
 #include <string_view>
@@ -273,6 +274,11 @@ private:
 };
 
 }  // namespace
+
+std::string own_program() {
+    std::error_code unknown;
+    return std::filesystem::read_symlink("/proc/self/exe", unknown);
+}
 
 Status check_program(const std::string& name) {
     if (name.find('/') != name.npos) {

@@ -21,6 +21,9 @@ namespace cmq::cmd {
 /// Fails with `invalid` unless `name` is an executable. A name without a slash is sought in PATH.
 Status check_program(const std::string& name);
 
+/// Returns the path of this program, or nothing if it is unknown; a start then fails.
+std::string own_program();
+
 /// Starts `words[0]`; each word is one argument, and there is no shell. `variables` are added to
 /// our environment. The program inherits ignored signals (nohup) except those that we ignore for
 /// our own purposes. `prepare` runs in the new process, and may only make system calls; to abort

@@ -22,7 +22,7 @@ constexpr std::uint32_t plain_deletes_after_miss = 16;
 std::uint32_t claim(State& state, std::uint32_t slot) {
     const auto& its = state.slots[slot];
     std::uint64_t room = std::max(state.rules.batch, receive_size(state));
-    if (state.rules.may_share_run)
+    if (state.rules.obstacle_to_sharing)
         room = its.asks_for_one && its.waiting.empty() ? 1 : room - its.waiting.size();
     const auto count = static_cast<std::uint32_t>(
         std::min<std::uint64_t>({wanted(state), room, receive_size(state)}));

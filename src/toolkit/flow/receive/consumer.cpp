@@ -109,12 +109,14 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     parts.rules.slots = options_.parallel;
     parts.rules.batch = rules.lambda ? rules.lambda->batch_size : rules.batch_size.value_or(1);
     if (rules.batch_size) {
-        parts.rules.may_share_run = std::bind_front(may_share_run, rules, options_.coding);
+        parts.rules.obstacle_to_sharing =
+            std::bind_front(obstacle_to_sharing, rules, options_.coding);
         // The first is the limit of xargs.
         parts.rules.run_bytes_max = rules.body_as_argument ? 128U << 10U : 16U << 20U;
     }
     parts.rules.worker_id = options_.broker.signer.worker_id;
     parts.rules.lambda = rules.lambda;
+    parts.rules.names_failures = !rules.is_part_of_run;
     parts.rules.prints_output = rules.output_to.empty() && !rules.lambda;
     receiving::OwnTimeouts own_timeouts(options_.queue);
     if (rules.lambda && rules.lambda->runtime != Runtime::scf) parts.own_timeouts = &own_timeouts;

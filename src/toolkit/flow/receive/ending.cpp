@@ -104,7 +104,7 @@ void conclude(State& state) {
 std::uint64_t wanted(const State& state) {
     if (state.rules.end.is_one_batch) {
         std::uint64_t filling = 0;  // A plain batch may take several receives.
-        if (state.rules.may_share_run)
+        if (state.rules.obstacle_to_sharing)
             for (const auto& slot : state.slots) filling += slot.waiting.size();
         if (state.ending.admitted > filling) return 0;
     }

@@ -5,12 +5,11 @@
 #include <algorithm>
 
 #include "api/outcomes.h"
-#include "base/hash.h"
 #include "base/text.h"
 #include "cli/errors.h"
-#include "cli/input.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "flow/receive/stage_output.h"
 
 namespace cmq::cmd::receiving {
 
@@ -66,31 +65,42 @@ void JobHandler::await_reader(JobRun& run) {
         reader_->is_late() ? fail(Code::timed_out, reader_too_slow) : stream_closed("output");
 }
 
+/// Sends the parts in order. Nothing is sent if a line is too large.
+Status JobHandler::send_output(Key key, const client::Message& job, const client::RunReport& run) {
+    const auto& rules = options_.job.rules;
+    const auto& target = rules.output_to;
+    if (run.is_cut)
+        return fail(Code::invalid,
+                    rules.sends_lines ? "it is larger than 16 MiB" : "it is larger than 1 MiB");
+    const auto activity = "send to " + in_quotes(target);
+    const StageOutput output(options_.job.queue, job, run.output, rules);
+    broker::Attributes limits{.max_messages = 1};
+    if (rules.sends_lines && !output.bodies().empty()) {
+        CMQ_TRY(shell_.while_leased(key, activity, [&]() -> Status {
+            limits = CMQ_TRY(client_.queue(target)).attributes;
+            return {};
+        }));
+        CMQ_TRY(output.check_sizes(limits.max_message_bytes));
+    }
+    for (std::size_t first = 0; first < output.bodies().size();) {
+        const auto part = output.part_from(first, limits.max_messages);
+        const auto call = CMQ_TRY(client::sending(target, part.bodies, part.options));
+        CMQ_TRY(shell_.while_leased(key, activity, [&]() -> Status {
+            CMQ_TRY(client_.put(call, client::Calls::settling));
+            return {};
+        }));
+        first += part.bodies.size();
+    }
+    return {};
+}
+
 /// Fails the run if its output is not stored. errors  the queue would refuse any other output, too.
 Status JobHandler::store_output(Key key, const client::Message& message, JobRun& run) {
     const auto& target = options_.job.rules.output_to;
     auto& failure = run.failures.front();
     if (target.empty() || failure) return {};
-    const auto& output = run.report.output;
-    // A single line of text loses its line end, as in `cmq send`.
-    const bool is_exact = options_.job.rules.is_exact || !is_plain_text(output);
-    const std::vector bodies{is_exact ? output : body_of_text(output)};
-    if (bodies[0].empty()) return {};
-    // A run that is repeated after a crash has the same id, unless its output differs. A run after
-    // a rewind has another one, even within the same second.
-    const auto rewound = message.attempt.rewound_receives;
-    const auto dedup_id = hex_sha256(
-        options_.job.queue + ' ' + identity_of(message) + ' ' + to_rfc3339(message.first_received) +
-        (rewound > 0 ? '/' + std::to_string(rewound) : "") + ' ' + bodies[0]);
-    const client::SendOptions with{
-        .dedup_id = dedup_id, .group = message.group, .priority = message.priority};
     const auto begun = now();
-    const auto stored = shell_.while_leased(key, "send to " + in_quotes(target), [&]() -> Status {
-        if (run.report.is_cut) return fail(Code::invalid, "it is larger than 1 MiB");
-        const auto call = CMQ_TRY(client::sending(target, bodies, with));
-        CMQ_TRY(client_.put(call, client::Calls::settling));
-        return {};
-    });
+    const auto stored = send_output(key, message, run.report);
     if (stored) return {};
     const auto& error = stored.error();
     const bool is_refused = error.code == Code::invalid;

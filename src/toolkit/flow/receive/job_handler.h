@@ -40,6 +40,7 @@ private:
     Steady now() const { return environment_.scheduler.steady(); }
     WarmFunction* warm_function();
     void await_reader(JobRun& run);
+    Status send_output(Key key, const client::Message& job, const client::RunReport& run);
     Status store_output(Key key, const client::Message& message, JobRun& run);
     void keep_cancelled_output(const client::Message& message, const JobRun& run);
     Status log(const std::vector<client::Message>& messages, const JobRun& run,

@@ -70,8 +70,9 @@ struct Rules {
     std::optional<LambdaRules> lambda{};
     /// Print each job's output, unless the message's sender asked to get it back as a result.
     bool prints_output = false;
-    /// Set for the batches of a plain program: returns whether a message may share a run.
-    std::function<bool(const client::Message&)> may_share_run{};
+    bool names_failures = true;
+    /// Set for the batches of a plain program: returns why a message may not share a run.
+    std::function<std::string_view(const client::Message&)> obstacle_to_sharing{};
     std::size_t run_bytes_max = SIZE_MAX;  // of all bodies in such a run
 };
 
@@ -206,6 +207,7 @@ struct Jobs {
     std::set<Key> reporting{};        // jobs whose delete, or whose release as failed, is pending
     std::vector<Release> deferred{};  // releases of failed messages, postponed until shutdown
     BackOff back_off{};
+    bool has_explained_lone_run = false;
     Steady next_listing{};
     Steady others_seen = Steady::min();  // when another consumer of the queue was last active
 };

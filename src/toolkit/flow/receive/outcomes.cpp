@@ -58,7 +58,9 @@ void end_cancelled_job(State& state, Key key, const JobFailure& failure) {
     const auto& message = *state.table.at(key).message;
     state.jobs.tally.note_run(message, true, state.now.steady);
     state.jobs.tally.note_left(message, {broker::outcomes::gone}, true, state.now.steady);
-    say(state, "message " + message.id + ": " + failure.text + " (job " + job_name(message) + ')');
+    if (state.rules.names_failures)
+        say(state,
+            "message " + message.id + ": " + failure.text + " (job " + job_name(message) + ')');
     forget(state, key);
 }
 
@@ -174,7 +176,7 @@ void note_health(State& state, const client::Message& first, const JobRun& run) 
         state.jobs.back_off.pause = std::clamp(2 * state.jobs.back_off.pause, shortest, longest);
     state.jobs.back_off.until = state.now.steady + state.jobs.back_off.pause;
     state.jobs.back_off.is_alone = false;
-    if (was_suspect) return;
+    if (was_suspect || !state.rules.names_failures) return;
     say_news(
         state,
         std::string(
@@ -225,7 +227,7 @@ void on(State& state, std::uint32_t slot, JobEnded&& answer) {
         state.jobs.tally.note_run(message, run->failures[at].has_value(), state.now.steady);
         if (!run->failures[at]) done.push_back(keys[at]);
     }
-    const std::size_t each = state.rules.may_share_run ? batch_max : 1;
+    const std::size_t each = state.rules.obstacle_to_sharing ? batch_max : 1;
     for (std::span<const Key> rest = done; !rest.empty();) {
         const auto part = rest.first(std::min(each, rest.size()));
         rest = rest.subspan(part.size());
@@ -292,7 +294,7 @@ bool report_release(State& state, Held& held, const Released& answer) {
         *held.message, lease, wants_dead_letter || (task.failure && is_spent(state, *held.message)),
         ready_again);
     if (state.rules.worker_id != 0) expect_retry(state, held.slot, ready_again + withheld_briefly);
-    if (held.line.empty()) return true;
+    if (held.line.empty() || !state.rules.names_failures) return true;
     auto text = outcome_text(lease);
     if (is_invalid) text = "its lease had already ended";
     if (!outcome && !is_invalid)

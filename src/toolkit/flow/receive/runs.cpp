@@ -28,7 +28,8 @@ std::size_t count_sharing(const State& state, const Slot& slot) {
         bytes += message.body.size();
         // A sender reads the response and standard error of its job.
         if (message.output_bytes_max > 0 || must_run_alone(message)) return at;
-        if (rules.may_share_run && (bytes > rules.run_bytes_max || !rules.may_share_run(message)))
+        if (rules.obstacle_to_sharing &&
+            (bytes > rules.run_bytes_max || !rules.obstacle_to_sharing(message).empty()))
             return at;
     }
     return most;
@@ -67,15 +68,24 @@ bool has_turn(State& state, std::uint32_t slot) {
     return !is_lone || are_others_idle(state, own);
 }
 
+void explain_lone_run(State& state, const client::Message& message) {
+    if (std::exchange(state.jobs.has_explained_lone_run, true)) return;
+    const auto obstacle = state.rules.obstacle_to_sharing(message);
+    say(state, "job " + job_name(message) + " runs alone, not in a batch: " +
+                   std::string(obstacle.empty() ? "its body is too large" : obstacle));
+}
+
 }  // namespace
 
 std::size_t form_run(State& state, std::uint32_t slot) {
     auto& its = state.slots[slot];
     if (its.count(Phase::hiding) > 0 || !has_turn(state, slot)) return 0;
-    const bool is_plain_batch = state.rules.may_share_run != nullptr;
+    const bool is_plain_batch = state.rules.obstacle_to_sharing != nullptr;
     const auto sharing = count_sharing(state, its), count = std::max<std::size_t>(sharing, 1);
     if (is_plain_batch && sharing == its.waiting.size() && fill_batch(state, slot)) return 0;
     its.asks_for_one = is_plain_batch && sharing == 0;
+    if (its.asks_for_one && state.rules.batch > 1 && !its.waiting.empty())
+        explain_lone_run(state, waiting_at(state, its, 0));
     const auto is_lone = [&state](Key key) { return must_run_alone(*state.table.at(key).message); };
     // The slot's thread makes these releases before it starts the run.
     if (std::size_t at = 0; is_plain_batch || std::ranges::any_of(its.waiting, is_lone))

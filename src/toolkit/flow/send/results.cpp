@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <numeric>
 #include <utility>
 
 #include "api/errors.h"
@@ -48,7 +49,7 @@ Record result_record(const client::JobResult& result, Format format) {
 }
 
 /// Returns what went wrong with a job; empty: nothing.
-std::string complaint_about(const client::JobResult& result) {
+std::string complaint_about(const client::JobResult& result, bool with_errors) {
     if (result.outcome == "succeeded")
         return result.run.is_cut
                    ? "had its output cut at " + counted(result.run.output.size(), "byte") +
@@ -58,7 +59,7 @@ std::string complaint_about(const client::JobResult& result) {
                               : ", the queue's --max-message-size")
                    : "";
     const auto errors = trimmed(result.run.errors);
-    const auto last_words = errors.empty() ? "" : '\n' + std::string(errors);
+    const auto last_words = errors.empty() || !with_errors ? "" : '\n' + std::string(errors);
     if (result.outcome == "cancelled") return "was cancelled" + last_words;
     if (result.outcome == "unreported")
         return "is unreported: its consumer ran no program, or the program deleted the message";
@@ -125,17 +126,25 @@ Status check_template_keys(const Template& pattern, const Words& keys, const std
     return checked;
 }
 
-std::string results_command(const Context& context, const std::string& queue,
-                            const std::string& ticket) {
-    auto text = "cmq results " + queue + ' ' + ticket + context.namespace_option();
+Words connection_words(const Context& context) {
+    Words words;
+    if (const auto space = context.given_namespace(); !space.empty())
+        words = {"--namespace", space};
     const auto settings = context.settings();
-    if (!settings) return text;  // The command has reported that when it connected.
+    if (!settings) return words;  // The command reports that when it connects.
     for (std::string name : {"context", "endpoint", "ca_file", "secret_id", "secret_key_file"}) {
         if (!context.has_given(name)) continue;
         const auto value = settings->value(name);
         std::ranges::replace(name, '_', '-');
-        text += " --" + name + ' ' + shell_word(value);
+        words.insert(words.end(), {"--" + name, value});
     }
+    return words;
+}
+
+std::string results_command(const Context& context, const std::string& queue,
+                            const std::string& ticket) {
+    auto text = "cmq results " + queue + ' ' + ticket;
+    for (const auto& word : connection_words(context)) text += ' ' + shell_word(word);
     return text;
 }
 
@@ -225,7 +234,10 @@ void ResultCollector::note_sent(std::span<const std::string> ids) {
 }
 
 Status ResultCollector::collect(const std::function<bool()>& has_other_work) {
-    if (!options_.is_detached) poll([&] { return refuses_input() || has_other_work(); });
+    const auto may_go_on = [&] {
+        return refuses_input() || (sent_ - printed_ < options_.unprinted_max && has_other_work());
+    };
+    if (!options_.is_detached && !is_held_) poll(may_go_on);
     if (failure_) return tl::unexpected(*failure_);
     if (refuses_input()) return fail(Code::partial, "no more input is read, because of --halt");
     return {};
@@ -261,7 +273,8 @@ void ResultCollector::poll(const std::function<bool()>& has_other_work) {
 }
 
 void ResultCollector::explain_stall() {
-    if (clock_.steady() < stalled_since_ + stall_time) return;
+    const bool is_private = options_.has_own_worker && !is_named_;  // Nobody could act on a cause.
+    if (is_private || clock_.steady() < stalled_since_ + stall_time) return;
     stalled_since_ = clock_.steady();
     const auto cause = cause_of_stall(client_, queue_);
     if (!cause.text.empty() && std::exchange(told_stall_, cause.identity) != cause.identity)
@@ -269,6 +282,7 @@ void ResultCollector::explain_stall() {
 }
 
 Result<client::ResultPage> ResultCollector::read_page() {
+    if (window_.empty() && matcher_) return read_matched_page();
     if (window_.empty())
         return is_named_ || !unread_.empty() ? ticket_.results_after(through_) : ticket_.results();
     std::vector<std::uint64_t> jobs;
@@ -276,7 +290,20 @@ Result<client::ResultPage> ResultCollector::read_page() {
         if (page_end_ == window_end_) window_.insert(++window_end_);
         jobs.push_back(page_end_ = *window_.upper_bound(page_end_));
     }
-    return ticket_.results_of(jobs);
+    return matcher_ ? matcher_->read(ticket_, jobs, sent_) : ticket_.results_of(jobs);
+}
+
+/// Returns the next results in the order of the input. While the first is missing, it asks only for
+/// that one, since later results could fill every answer.
+Result<client::ResultPage> ResultCollector::read_matched_page() {
+    std::vector<std::uint64_t> positions(was_page_empty_ ? 1 : broker::result_page_max);
+    std::iota(positions.begin(), positions.end(), through_ + 1);
+    auto page = CMQ_TRY(matcher_->read(ticket_, positions, sent_));
+    auto& results = page.results;
+    const auto gap = std::ranges::mismatch(results, positions, {}, &client::JobResult::job).in1;
+    results.erase(gap, results.end());
+    was_page_empty_ = results.empty();
+    return page;
 }
 
 /// Moves through the window while the counts show finished jobs that are not printed. Those that
@@ -294,7 +321,7 @@ bool ResultCollector::look_further(bool has_printed) {
 Result<bool> ResultCollector::take_page() {
     // After a send, only the page shows whether it is still the same ticket.
     if (unacknowledged_ > 0 || closed_jobs_ + counts_.jobs >= sent_) CMQ_TRY(acknowledge());
-    const auto page = CMQ_TRY(read_page());
+    auto page = CMQ_TRY(read_page());
     const bool is_from_start = !is_named_ && window_.empty() && unread_.empty();
     counts_ = page.counts;
     if (follows_new_ticket()) return true;
@@ -307,11 +334,12 @@ Result<bool> ResultCollector::take_page() {
         skip_through(*window_.begin() - 1);
     }
     const auto before = printed_;
-    for (const auto& result : page.results) {
-        if (result.job > printable_) break;
-        CMQ_TRY(print_result(result));
-        if (window_.erase(result.job) > 0) window_.insert(++window_end_);
-        through_ = window_.empty() ? result.job : *window_.begin() - 1;
+    for (auto& result : page.results) {
+        const auto job = result.job;
+        if (job > printable_) break;
+        CMQ_TRY(print_result(std::move(result)));
+        if (window_.erase(job) > 0) window_.insert(++window_end_);
+        through_ = window_.empty() ? job : *window_.begin() - 1;
         if (!is_named_ || options_.awaits_reader)
             unread_.push_back({output_->written_bytes(), through_});
     }
@@ -405,8 +433,9 @@ Status ResultCollector::write_result(const client::JobResult& result) {
     return {};
 }
 
-Status ResultCollector::print_result(const client::JobResult& result) {
-    const auto complaint = complaint_about(result);
+Status ResultCollector::print_result(client::JobResult result) {
+    if (matcher_) matcher_->restore(result);
+    const auto complaint = complaint_about(result, !options_.has_own_worker);
     if (!options_.only_failed || !complaint.empty()) CMQ_TRY(write_result(result));
     ++printed_;
     const auto name =
@@ -455,14 +484,15 @@ Status ResultCollector::finish() {
     }
     const bool is_ahead = !is_named_ && (window_end_ > through_ + window_.size() ||
                                          (!unread_.empty() && !output_->is_reader_gone()));
-    if (!acknowledge() || is_ahead) progress_.say("the last results may be printed again");
+    if (!options_.has_own_worker && (!acknowledge() || is_ahead))
+        progress_.say("the last results may be printed again");
     say_how_to_resume();
     if (!stop_.happened()) return collected;
     context_.status = exit_code::interrupted;
     return {};
 }
 
-Status ResultCollector::retry() {
+Status ResultCollector::requeue() {
     std::uint64_t count = 0, removed = 0;
     Status queued;
     for (std::optional<std::uint64_t> next = 0; next && queued;)
@@ -479,6 +509,11 @@ Status ResultCollector::retry() {
         progress_.say("retrying " + counted(count, "job") +
                       (removed > 0 ? "; removed " + counted(removed, "dead letter") : "") +
                       (queued ? "" : "; repeat the command to retry the rest"));
+    return queued;
+}
+
+Status ResultCollector::retry() {
+    const auto queued = requeue();
     if (queued) return finish();
     if (!stop_.happened())
         return explained(client_, "retry all jobs in", queue_,
@@ -510,6 +545,8 @@ Status ResultCollector::when_room(const std::function<Status()>& request) {
 }
 
 void ResultCollector::say_how_to_resume() {
+    if (options_.has_own_worker && is_named_) progress_.say("repeat the command to go on");
+    if (options_.has_own_worker) return;
     progress_.say(
         std::string(is_waiting_ || unread_.empty() ? "the jobs keep running; " : "") +
         (is_named_ ? "print all results with: " : "collect the remaining results with: ") +
@@ -536,7 +573,9 @@ Status ResultCollector::verdict() {
         problems.emplace_back(
             "--retry skips unreported jobs, so send them again (to a named ticket, with --rerun)");
     if (cancelled_ > 0) problems.push_back("cancelled " + counted(cancelled_, "job"));
-    if (cancelled_ > 0 && is_named_) {
+    if (cancelled_ > 0 && is_named_ && options_.has_own_worker) {
+        progress_.say("to run the rest, repeat the command with --retry");
+    } else if (cancelled_ > 0 && is_named_) {
         // A retry without --halt would clear the stored limit.
         const auto limit = options_.halt ? "" : " --halt " + std::to_string(counts_.halt_after);
         progress_.say("to run the rest: " + resume_command_ + limit + " --retry" +
@@ -556,7 +595,20 @@ Status BatchSender::add(OutgoingMessage job) {
         CMQ_TRY(flush());
     waiting_bytes_ += job.body.size();
     waiting_.push_back(std::move(job));
+    ++lines_;
     return {};
+}
+
+void BatchSender::skip() {
+    ++lines_;
+    if (waiting_.empty()) note_stored(lines_);
+}
+
+/// Lets the collector print the results of the first `lines`.
+void BatchSender::note_stored(std::uint64_t lines) {
+    results_.printable_ = results_.sent_ = lines;
+    results_.is_waiting_ = true;
+    results_.stalled_since_ = results_.clock_.steady();
 }
 
 Status BatchSender::flush() {
@@ -567,6 +619,7 @@ Status BatchSender::flush() {
     if (!jobs.empty()) CMQ_TRY(restart_once());
     if (jobs.size() > 1) {
         auto sent = send(jobs);
+        if (sent) note_stored(lines_);
         if (sent || (sent.error().code != Code::invalid && !client::lacks_room(sent.error())))
             return sent;
     }
@@ -575,6 +628,7 @@ Status BatchSender::flush() {
         if (!sent && sent.error().code == Code::invalid && job.line > 0)
             return fail_in("line " + std::to_string(job.line), sent.error());
         CMQ_TRY(sent);
+        note_stored(&job == &jobs.back() ? lines_ : results_.sent_ + 1);
     }
     return {};
 }
@@ -587,7 +641,7 @@ Status BatchSender::restart_once() {
 
 Status BatchSender::send(std::span<const OutgoingMessage> jobs) {
     auto options = jobs.front().options;
-    options.first_job = results_.sent_ + 1;
+    options.first_job = jobs_ + 1;
     std::vector<std::string> bodies;
     for (const auto& job : jobs) {
         bodies.push_back(job.body);
@@ -596,9 +650,7 @@ Status BatchSender::send(std::span<const OutgoingMessage> jobs) {
     if (const auto sent = results_.ticket_.send(bodies, std::move(options)); !sent)
         return tl::unexpected(with_size_advice(
             api::about(sent.error(), Error::Subject::queue, results_.queue_), jobs.front()));
-    results_.printable_ = results_.sent_ += jobs.size();
-    results_.is_waiting_ = true;
-    results_.stalled_since_ = results_.clock_.steady();
+    jobs_ += jobs.size();
     return {};
 }
 
@@ -607,7 +659,7 @@ Status BatchSender::finish(const Status& read) {
     auto sent = flush();
     if (sent) sent = read;
     if (sent) sent = restart_once();
-    if (sent) sent = results_.ticket_.end_input(results_.sent_);
+    if (sent) sent = results_.ticket_.end_input(jobs_);
     if (sent || results_.refuses_input()) return results_.finish();
     results_.end_output();
     if (results_.sent_ > 0 && sent.error().code != Code::exists)

@@ -22,6 +22,7 @@
 #include "client/client.h"
 #include "flow/environment.h"
 #include "flow/output_monitor.h"
+#include "flow/send/job_matcher.h"
 #include "flow/send/outgoing.h"
 
 namespace cmq::cmd {
@@ -29,6 +30,8 @@ namespace cmq::cmd {
 std::vector<std::string> result_keys();  // Returns the result fields that templates may use.
 /// Fails with `invalid` and the text "{name} <reason>" if a placeholder is not one of `keys`.
 Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason);
+/// Returns the options of this command line that choose the broker, the key and the namespace.
+Words connection_words(const Context& context);
 /// Returns `cmq results QUEUE TICKET`, with the options that reach the same broker and namespace.
 std::string results_command(const Context& context, const std::string& queue,
                             const std::string& ticket);
@@ -41,6 +44,9 @@ struct ResultOptions {
     bool is_unordered = false, is_detached = false;
     bool awaits_reader = false, ignores_reader = false;  // --await-reader, --no-await-reader
     bool only_failed = false;  // The results of successful jobs are counted, but not printed.
+    /// The worker ends with this command, and has shown the standard error of the jobs.
+    bool has_own_worker = false;
+    std::uint64_t unprinted_max = UINT64_MAX;  // With so many jobs, `collect` waits for a result.
     TimeLimit::ReaderTime reader_time = TimeLimit::ReaderTime::counted;
 
     void describe(Arguments& arguments);  // declares the command-line options
@@ -55,6 +61,10 @@ public:
                     const Clock& clock = system_scheduler(),
                     std::unique_ptr<OutputMonitor> output = monitor_standard_output());
 
+    /// Limits the results to the lines that `matcher` has seen, and gives them that order.
+    void follow(const JobMatcher& matcher) { matcher_ = &matcher; }
+    /// While the results are held, `collect` prints none.
+    void hold(bool is_held) { is_held_ = is_held; }
     void note_sent(std::span<const std::string> ids);  // counts sent jobs, by their message ids
     /// Prints results until all are in, a signal comes, or `has_other_work` returns true. After any
     /// error the caller must stop sending jobs. Code::partial means --halt cancelled the batch.
@@ -63,7 +73,9 @@ public:
     /// them later. Fails with Code::partial if some jobs failed or another client took results,
     /// with Code::internal if no job succeeded, or with the error of a failed request.
     Status finish();
-    /// Requeues the unsuccessful jobs, waiting while the queue is full, then prints the results.
+    /// Requeues the unsuccessful jobs, and waits while the queue is full.
+    Status requeue();
+    /// Does that, and then prints the results.
     Status retry();
     void say_how_to_resume();
 
@@ -72,6 +84,7 @@ private:
 
     void poll(const std::function<bool()>& has_other_work);
     Result<client::ResultPage> read_page();
+    Result<client::ResultPage> read_matched_page();
     Result<bool> take_page();
     bool look_further(bool has_printed);
     Status when_room(const std::function<Status()>& request);
@@ -83,10 +96,13 @@ private:
     void skip_through(std::uint64_t job);
     /// Returns whether to stop reading jobs from the input because --halt cancelled the batch. Jobs
     /// that the broker already has are still read, because only then are their results printed.
-    bool refuses_input() const { return is_halted_ && printable_ >= counts_.jobs; }
+    bool refuses_input() const {
+        return is_halted_ &&
+               (matcher_ ? matcher_->count_unmatched() == 0 : printable_ >= counts_.jobs);
+    }
     void explain_stall();
     Status write_result(const client::JobResult& result);
-    Status print_result(const client::JobResult& result);
+    Status print_result(client::JobResult result);
     void end_output();
     Status verdict();
 
@@ -125,7 +141,9 @@ private:
     /// The last job number whose result has left the stdout pipe but is unacknowledged; 0 if none.
     std::uint64_t unacknowledged_ = 0;
     bool is_waiting_ = false;  // Some results are still outstanding.
-    bool is_halted_ = false;
+    bool is_halted_ = false, is_held_ = false;
+    const JobMatcher* matcher_ = nullptr;  // If it is set, job numbers here are its positions.
+    bool was_page_empty_ = false;
     Steady next_look_{};  // when to poll for results even if more jobs are waiting to be sent
     Steady stalled_since_ = clock_.steady();
     std::string told_stall_{};        // the identity of the latest cause that was printed
@@ -139,10 +157,15 @@ public:
     /// `afresh` first deletes an earlier batch of the same name, if it has ended.
     enum class Start : std::uint8_t { resume, afresh };
 
+    /// If `results` follow a matcher, new jobs are numbered behind those of the ticket.
     explicit BatchSender(ResultCollector& results, Start start = Start::resume)
-        : results_(results), start_(start) {}
+        : results_(results),
+          start_(start),
+          jobs_(results.matcher_ ? results.matcher_->stored_jobs() : 0) {}
 
     Status add(OutgoingMessage job);
+    /// Takes the place of `add` for a line that the matcher has found in the ticket.
+    void skip();
     /// Sends the jobs that were added, and waits while the queue is full.
     Status flush();
     /// Marks the batch complete and prints its remaining results. `read` is the status of reading
@@ -153,9 +176,12 @@ public:
 private:
     Status send(std::span<const OutgoingMessage> jobs);
     Status restart_once();
+    void note_stored(std::uint64_t lines);
 
     ResultCollector& results_;
     Start start_;
+    std::uint64_t jobs_;       // that the ticket has before the waiting ones
+    std::uint64_t lines_ = 0;  // that were added or skipped
     std::vector<OutgoingMessage> waiting_{};
     std::size_t waiting_bytes_ = 0;
 };

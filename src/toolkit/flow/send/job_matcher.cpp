@@ -1,0 +1,111 @@
+#include "flow/send/job_matcher.h"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+#include "api/errors.h"
+#include "base/hash.h"
+#include "base/text.h"
+
+namespace cmq::cmd {
+
+Result<JobMatcher> JobMatcher::load(client::Ticket& ticket) {
+    JobMatcher matcher;
+    auto& jobs = matcher.jobs_;
+    for (bool has_more = true; has_more;) {
+        const auto page = ticket.digests_after(jobs.size());
+        if (!page && api::is(page.error(), broker::Reason::ticket_missing)) return JobMatcher();
+        CMQ_TRY(page);
+        if (jobs.empty()) jobs.reserve(page->jobs);
+        for (std::size_t at = 0; at < page->digests.size(); ++at) {
+            const auto digest = parse_digits(page->digests[at]);
+            const auto state = at < page->states.size()
+                                   ? broker::job_state_letters.find(page->states[at])
+                                   : std::string_view::npos;
+            if (!digest || state == std::string_view::npos)
+                return fail(Code::corrupt, "the broker's list of jobs is malformed");
+            jobs.push_back(
+                {*digest, static_cast<std::uint32_t>(jobs.size() + 1), static_cast<State>(state)});
+            ++matcher.unmatched_.at(state);
+        }
+        has_more = !page->digests.empty() && jobs.size() < page->jobs;
+    }
+    std::ranges::sort(jobs, {}, [](const Job& job) { return std::tuple(job.digest, job.number); });
+    return matcher;
+}
+
+bool JobMatcher::match(std::string_view body, std::uint64_t line) {
+    const auto equal = std::ranges::equal_range(jobs_, xxh3(body), {}, &Job::digest);
+    const auto job = std::ranges::partition_point(equal, &Job::is_matched);
+    const auto number = static_cast<std::uint32_t>(line > 0 ? line : lines_.size() + 1);
+    if (job == equal.end()) {
+        const auto added = lines_.size() - matched_;
+        lines_.push_back({static_cast<std::uint32_t>(jobs_.size() + added + 1), number});
+        return false;
+    }
+    job->is_matched = true;
+    ++matched_;
+    if (job->state == State::succeeded || job->state == State::failed) ++matched_and_ended_;
+    --unmatched_.at(static_cast<std::size_t>(job->state));
+    lines_.push_back({job->number, number});
+    return true;
+}
+
+std::uint64_t JobMatcher::count_unmatched(State state) const {
+    return unmatched_.at(static_cast<std::size_t>(state));
+}
+
+std::vector<std::uint64_t> JobMatcher::list_unmatched(State state) const {
+    std::vector<std::uint64_t> numbers;
+    for (const auto& job : jobs_)
+        if (!job.is_matched && job.state == state) numbers.push_back(job.number);
+    std::ranges::sort(numbers);
+    return numbers;
+}
+
+bool JobMatcher::is_unmatched(std::string_view body, State state) const {
+    return std::ranges::any_of(
+        std::ranges::equal_range(jobs_, xxh3(body), {}, &Job::digest),
+        [state](const Job& job) { return !job.is_matched && job.state == state; });
+}
+
+std::string JobMatcher::summary() const {
+    auto text = std::to_string(matched_and_ended_) + " of " + counted(lines_.size(), "line") +
+                " had run earlier";
+    if (count_unmatched() == 0) return text;
+    return text + "; it has " + counted(count_unmatched(), "other job") + ", of which " +
+           std::to_string(count_unmatched(State::failed)) + " did not succeed";
+}
+
+Result<client::ResultPage> JobMatcher::read(client::Ticket& ticket,
+                                            std::span<const std::uint64_t> positions,
+                                            std::uint64_t sent) const {
+    std::map<std::uint64_t, std::uint64_t> position_of;  // by job
+    for (const auto position : positions)
+        if (position <= sent) position_of.emplace(lines_.at(position - 1).job, position);
+    std::vector<std::uint64_t> jobs;
+    for (const auto& [job, position] : position_of) jobs.push_back(job);
+    // No ticket has job 0, so that brings only the counts.
+    auto page = CMQ_TRY(ticket.results_of(jobs.empty() ? std::vector<std::uint64_t>{0} : jobs));
+    for (auto& result : page.results) result.job = position_of[result.job];
+    std::ranges::sort(page.results, {}, &client::JobResult::job);
+
+    auto& counts = page.counts;
+    const auto others_succeeded = count_unmatched(State::succeeded);
+    const auto others_ended = others_succeeded + count_unmatched(State::failed);
+    counts.jobs = sent;
+    counts.finished = std::min(sent, counts.finished - std::min(counts.finished, others_ended));
+    counts.succeeded =
+        std::min(counts.finished, counts.succeeded - std::min(counts.succeeded, others_succeeded));
+    counts.is_complete = counts.is_complete || !counts.is_halted;  // Others may still be sending.
+    return page;
+}
+
+void JobMatcher::restore(client::JobResult& result) const {
+    const auto& line = lines_.at(result.job - 1);
+    result.job = line.job;
+    result.line = line.number;
+}
+
+}  // namespace cmq::cmd
