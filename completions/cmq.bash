@@ -32,7 +32,7 @@ _cmq() {
         before="${COMP_WORDS[COMP_CWORD-2]}"
     fi
     if ((COMP_CWORD == 1)); then
-        _cmq_words 'ack apply audit backup bench cancel certificate chaos clock cluster config console context delete docs doctor edit events expect export extend health help import init key namespace publish queue receive release repair reset restore results rewind schedule send serve stop subscribe subscription tail top topic trace transaction verify version wait with'
+        _cmq_words 'ack apply audit backup bench cancel certificate chaos clock cluster config console context delete docs doctor edit events expect export extend health help import init key namespace publish queue receive release repair reset restore results rewind run schedule send serve stop subscribe subscription tail top topic trace transaction verify version wait with'
         return
     fi
     case "$first" in
@@ -565,12 +565,12 @@ _cmq() {
                 --at) COMPREPLY=(); return;;
                 --attempts) COMPREPLY=(); return;;
                 --redeliveries) COMPREPLY=(); return;;
-                --ticket) COMPREPLY=(); return;;
                 --halt) COMPREPLY=(); return;;
+                --ticket) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --csv --skip-header --colsep --delay --at --transaction --results --attempts --redeliveries --ticket --rerun --detach --halt --unordered --await-reader --no-await-reader --color --help -h'
+                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --csv --skip-header --colsep --delay --at --transaction --results --attempts --redeliveries --supersede --halt --unordered --await-reader --no-await-reader --ticket --resume --rerun --detach --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -602,9 +602,34 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --wait --name --drain --follow --until-empty --until-idle --arg --replace --colsep --csv --base64 --exact --null --await-reader --no-await-reader --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --batch-size --keep-together --log --output-to --runtime --lambda-event --sns-event --lambda-timing --no-ack --visibility-timeout --retry-for --color --help -h'
+                _cmq_words '--count --wait --name --drain --follow --until-empty --until-idle --arg --replace --colsep --csv --base64 --exact --null --await-reader --no-await-reader --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --batch-size --keep-together --log --output-to --lines --runtime --lambda-event --sns-event --lambda-timing --no-ack --visibility-timeout --retry-for --color --help -h'
             else
                 _cmq_names queue list
+            fi;;
+        'run')
+            case "$before" in
+                --parallel) COMPREPLY=(); return;;
+                --attempts) COMPREPLY=(); return;;
+                --job-timeout) COMPREPLY=(); return;;
+                --halt) COMPREPLY=(); return;;
+                --log) _cmq_files -f; return;;
+                --colsep) COMPREPLY=(); return;;
+                --ticket) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'plain json ndjson template='; return;;
+                --retry-for) COMPREPLY=(); return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --namespace) _cmq_names namespace list; return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--parallel --attempts --job-timeout --halt --unordered --log --null --ndjson --exact --csv --skip-header --colsep --ticket --resume --retry --rerun --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+            else
+                COMPREPLY=()
             fi;;
         'results')
             case "$before" in

@@ -3,8 +3,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <csignal>
 #include <cstdlib>
+#include <set>
+#include <span>
 #include <thread>
 
 #include "api/errors.h"
@@ -363,20 +366,26 @@ private:
     Status retry_own_lines(const NamedBatch& batch) const {
         CMQ_TRY(batch.sender.flush());
         client::Ticket ticket(batch.client, target, common.ticket);
-        Words lacking;
+        std::set<std::string> lacking;  // by message id
         const auto jobs = matcher_->list_unmatched(JobState::failed);
         for (std::span rest = jobs; !rest.empty();) {
             const auto part =
                 rest.first(std::min<std::size_t>(rest.size(), broker::result_page_max));
             const auto page = CMQ_TRY(ticket.results_of(part));
-            for (const auto& result : page.results) lacking.push_back(result.id);
+            for (const auto& result : page.results) lacking.insert(result.id);
             const auto last = page.results.empty() ? part.back() : page.results.back().job;
             rest = {std::ranges::upper_bound(rest, last), rest.end()};
         }
         CMQ_TRY(batch.results.requeue());
-        for (const auto& id : lacking)
-            if (!id.empty()) CMQ_TRY(batch.client.cancel_message(target, id, {}));
-        return {};
+        if (lacking.empty()) return {};
+        std::uint64_t next = 0;
+        return look_through(
+            batch.client, target, "ready", next, [&](const auto& message) -> Result<bool> {
+                const std::array one{client::Selected{message.sequence, message.id}};
+                if (lacking.erase(message.id) > 0)
+                    CMQ_TRY(batch.client.delete_selected(target, one));
+                return !lacking.empty();
+            });
     }
 
     bool is_named_ = false, has_deleted_ = false;

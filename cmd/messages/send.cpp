@@ -330,7 +330,7 @@ Status Send::send_jobs(Context& context, Form form, client::Client& client,
         context.status = exit_code::interrupted;
         return {};
     }
-    if (!sent)
+    if (!sent && !results.has_failed())
         context.err << "cmq: " << printable(with_retry_limit(context, sent.error()).message)
                     << '\n';
     auto finished = results.finish();

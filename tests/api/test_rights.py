@@ -116,6 +116,7 @@ def add_cmq_messages():
     cmq("ConfirmTransaction", SEND, errors=[10750], msgId__0=1, state=1, **queue)
     cmq("GetResults", SEND, errors=[11160], ticket="a" * 32, **queue)
     cmq("ReadTicket", [SEND, MANAGE], errors=[11160], ticket="t", **queue)
+    cmq("ListJobDigests", [SEND, MANAGE], errors=[11160], ticket="t", **queue)
     cmq("ListTickets", [SEND, MANAGE], **queue)
     cmq("ChangeTicket", [SEND, MANAGE], errors=[11160], ticket="t", operation="cancel", **queue)
     cmq("ChangeTicket", SEND, errors=[11160], ticket="t", operation="retry", **queue)

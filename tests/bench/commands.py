@@ -107,6 +107,10 @@ class Bench:
         self.cmq("send", "many", "--lines", stdin="\n".join(lines(JOBS)))
         self.row(f"{JOBS:,} jobs, two at a time", ["receive", "many", "--drain", "--parallel", "2", "--", "echo"],
                  ["xargs", "-P", "2", "-n", "1", "echo"], (None, self.file("lines", lines(JOBS))), (JOBS, JOBS))
+        jobs = self.file("lines", lines(JOBS))
+        for other, words in ("xargs", ["-P", "2", "-n", "1"]), ("parallel", ["--will-cite", "-j", "2"]):
+            self.row(f"`cmq run` of {JOBS:,} jobs, beside `{other}`", ["run", "--parallel", "2", "--", "echo"],
+                     [other, *words, "echo"], (jobs, jobs), (JOBS, JOBS))
         for queue in "many", "fifo":
             self.cmq("queue", "delete", queue, "--yes")
 
@@ -120,7 +124,7 @@ def show(seconds):
 
 
 def print_table(times):
-    print("| task | cmq | `valkey-cli` or `xargs` | cmq takes |\n|---|--:|--:|--:|")
+    print("| task | cmq | the other program | cmq takes |\n|---|--:|--:|--:|")
     for title, both in times.items():
         ours, theirs = (statistics.median(each or [0]) for each in both)
         print(f"| {title} | {show(ours)} | " + (f"{show(theirs)} | {ours / theirs:.1f}× |" if theirs else "- | - |"))

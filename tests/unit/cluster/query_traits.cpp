@@ -65,6 +65,7 @@ std::vector<Row> rows_of_queues() {
         {CheckCancelled{"q"}, Owner::queue, Spread::never, Rate::free},
         {GetResults{"q"}, Owner::queue},
         {ReadTicket{"q"}, Owner::queue},
+        {ListJobDigests{"q"}, Owner::queue},
         {ListTickets{"q"}, Owner::queue},
     };
 }

@@ -78,6 +78,7 @@ public:
     /// Does that, and then prints the results.
     Status retry();
     void say_how_to_resume();
+    bool has_failed() const { return failure_.has_value(); }  // `finish` then says why.
 
 private:
     friend class BatchSender;
