@@ -20,6 +20,7 @@
 #include "cmd/messages/run_worker.h"
 #include "cmd/messages/send.h"
 #include "cmd/server/temporary_brokers.h"
+#include "flow/inspect/emptiness.h"
 #include "flow/inspect/observing.h"
 #include "flow/jobs/job.h"
 #include "launch/restart_advice.h"
@@ -108,7 +109,7 @@ struct Run final : Send {
             "queue run-NAME of the broker that other commands use, and goes on when the command is "
             "repeated. If there is no such broker, the development broker is started. See "
             "cmq-jobs(7).");
-        arguments.example("ls | cmq run -- wc -c", "count the bytes of each file");
+        arguments.example("seq 10 12 | cmq run -- factor", "factor three numbers");
         arguments.example("seq 3 | cmq run --ticket friday --resume -- echo job",
                           "run the lines that this batch has not run yet");
     }
@@ -208,8 +209,12 @@ private:
         if (int{has_nuls} + int{has_objects} + int{has_rows} > 1 || (has_rows && is_exact))
             return fail(Code::invalid,
                         "give only one of --null, --ndjson and --csv, and no --exact with --csv");
-        if (common.ticket.find('.') != std::string::npos)
-            return fail(Code::invalid, "--ticket: the name is part of a queue's, so it has no dot");
+        if (is_named_ && (common.ticket.find('.') != std::string::npos ||
+                          !broker::is_ticket_name(common.ticket)))
+            return fail(Code::invalid,
+                        "--ticket: a name has up to 64 letters, digits, '_' and '-', begins with a "
+                        "letter or "
+                        "digit, and is not 32 hexadecimal digits");
         if (retries && reruns) return fail(Code::invalid, "give only one of --retry and --rerun");
         if (!is_named_ && !connection_words(context).empty())
             return fail(Code::invalid,
@@ -256,9 +261,8 @@ private:
                 target,
                 with_queue_defaults(
                     {.visibility_timeout = run_lease.count(), .rewind = 0, .results = true}));
-            if (!created && created.error().code != Code::exists)
-                return explained(client, "create", target, created.error());
-            queue = client.queue(target);
+            queue = client.queue(target);  // Another command may have created it meanwhile.
+            if (!created && !queue) return explained(client, "create", target, created.error());
         }
         if (CMQ_TRY(explain(client, "send to", target, queue)).attributes.dead_letters.empty()) {
             common.attempts = common.attempts.value_or(1);
@@ -276,12 +280,30 @@ private:
         auto sent = Send::send_jobs(context, std::move(form), client, interrupt);
         const bool have_all_ended =
             sent || sent.error().code == Code::partial || sent.error().code == Code::internal;
+        if (have_all_ended && !interrupt.happened())
+            if (auto waited = await_other_jobs(context, client, interrupt); !waited)
+                sent = std::move(waited);
+        // The results of a named batch are kept, so its running jobs are worth finishing.
+        const bool may_finish =
+            have_all_ended || (is_named_ && sent.error().code != Code::timed_out);
         auto worked =
-            worker.stop(have_all_ended ? RunWorker::Stop::after_jobs : RunWorker::Stop::at_once);
+            worker.stop(may_finish ? RunWorker::Stop::after_jobs : RunWorker::Stop::at_once);
         worker_ = nullptr;
         if (worked) return sent;
         context.status = exit_code::done;  // The signal was not the user's.
         return worked;
+    }
+
+    /// A job that had begun before a crash may have moved its file, and so left the input. No
+    /// worker would be left to finish it.
+    Status await_other_jobs(Context& context, client::Client& client,
+                            const Interrupt& interrupt) const {
+        if (!matcher_ || matcher_->count_unmatched(JobState::begun) == 0) return {};
+        auto waited =
+            await_empty(client, {target}, deadline().value_or(Steady::max()), context.err);
+        if (!interrupt.happened()) return waited;
+        context.status = exit_code::interrupted;
+        return {};
     }
 
     Result<broker::TicketCounts> prepare_ticket(Context& context, client::Client& client) override {
@@ -331,6 +353,10 @@ private:
     Status before_job(const NamedBatch& batch) override {
         CMQ_TRY(delete_earlier_batch(batch));
         batch.results.hold(retries);
+        batch.results.set_obstacle(lacks_waiting_jobs()
+                                       ? "no job starts until the input has had every line that an "
+                                         "earlier run left waiting"
+                                       : "");
         if (!retries && !lacks_waiting_jobs()) worker_->start();
         return {};
     }

@@ -267,9 +267,16 @@ Result<broker::TicketCounts> Send::prepare_ticket(Context& context, client::Clie
     const auto old = std::ranges::find(tickets, common.ticket, &broker::TicketCounts::name);
     if (resumes) CMQ_TRY(load_matcher(client));
     if (old == tickets.end() || (reruns && old->has_ended())) return broker::TicketCounts{};
-    if (resumes) {  // A send would replace the limit, but there may be none.
-        if (std::cmp_not_equal(old->halt_after, *common.halt))
-            CMQ_TRY(client::Ticket(client, target, old->name).set_halt(*common.halt));
+    if (resumes) {
+        // Earlier failures do not halt this input. A send would set the limit, but there may be
+        // none.
+        const auto failed = static_cast<std::int64_t>(old->failed);
+        const auto limit = result_options.halt
+                               ? std::min(*result_options.halt + failed, broker::halt_failures.most)
+                               : 0;
+        common.halt = limit;
+        if (std::cmp_not_equal(old->halt_after, limit))
+            CMQ_TRY(client::Ticket(client, target, old->name).set_halt(limit));
         return *old;
     }
     if (old->has_ended()) return nothing_ran(*old, "has ended");

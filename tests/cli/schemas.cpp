@@ -104,7 +104,7 @@ private:
 
     Json keep(const std::string& line, const std::string& out) {
         CAPTURE(line);
-        const bool is_lines = line.ends_with(of_a_line);
+        const bool is_lines = line.find(of_a_line) != line.npos;
         // From the end, so that "audit retention" is found before "audit".
         const auto found = std::find_if(names.rbegin(), names.rend(), [&](const auto& name) {
             return name.ends_with(of_a_line) == is_lines &&
@@ -238,7 +238,8 @@ void use_results(Session& cmq) {
             run({cmq_binary(), "send", "jobs", "--results", "pwd"}, full).with_status({1}).err;
         cmq(said.substr(said.find("results jobs "), 45) + form);
     }
-    cmq.all_forms("send jobs --results --ticket named pwd");
+    cmq.all_forms("send jobs --results --ticket named --resume pwd");
+    for (const std::string form : {"json", "ndjson"}) cmq("run -o " + form + " -- echo", "job\n");
     cmq("send jobs --results --ticket binary --exact", "# \xff");
     cmq.all_forms("results jobs");
     cmq.all_forms("results jobs named --cancel");

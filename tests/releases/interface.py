@@ -245,6 +245,9 @@ class Tour:
                 self(line)
         worker.terminate()
         worker.wait(TIMEOUT)
+        if any(line.startswith("option run: ") for line in self.lines):
+            for form in ("json", "ndjson"):
+                self.note("run", form, self.cmq("run", "-o", form, "--", "echo", stdin="job\n"))
 
     def transactions_and_time(self):
         for command in ("commit", "rollback"):

@@ -154,7 +154,7 @@ std::string Sorting::hint_at_extra_word() {
     };
     if (!slot_behind()) return has("body") ? "; put quotes around text that contains spaces" : "";
     return std::string("; a program to run goes after --") +
-           (has("queue")
+           (has("queue") && !has("body")
                 ? ". To serve several queues, start a worker for each, or use one queue with "
                   "--priorities --fair"
                 : "");

@@ -1,6 +1,7 @@
 #include "client/client.h"
 
 #include "api/attributes.h"
+#include "api/trace_context.h"
 #include "client/answer.h"
 #include "client/attributes.h"
 #include "client/session.h"
@@ -451,6 +452,14 @@ Result<std::unique_ptr<Pipeline>> Client::pipeline(Calls calls) const {
 Stamp Client::broker_time() const { return session_->broker_time(); }
 
 void Client::set_deadline(Steady deadline) { session_->set_deadline(deadline); }
+
+std::size_t counted_bytes_of(const MessageAttributes& attributes) {
+    std::size_t bytes = 0;
+    for (const auto& [name, value] : attributes)
+        if (!name.starts_with(broker::note_prefix) && !broker::is_trace_context(name, value))
+            bytes += name.size() + value.size();
+    return bytes;
+}
 
 void Client::cancel() { session_->cancel(); }
 

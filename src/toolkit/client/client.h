@@ -68,6 +68,9 @@ struct Failure {
     std::string cancelled_id{};  // the message's id, if `cancel_running` has removed it
 };
 
+/// Returns how much `attributes` add to the size of a message.
+std::size_t counted_bytes_of(const MessageAttributes& attributes);
+
 /// A message as `peek` or `find_messages` showed it.
 struct Selected {
     std::uint64_t sequence = 0;

@@ -239,13 +239,13 @@ TEST_SUITE("cli") {
         work("named");
         CHECK(failing({"results", "named", "friday"}, 10, "incomplete") == "a\nb\n");
         CHECK(failing(send, 7, "job 2", "echo a\necho other\n").empty());
-        failing(send, 7, "cmq results named friday; add --retry", "echo a\n");
+        failing(send, 7, "cmq results named friday --delete", "echo a\n");
         failing(send, 2, "line 4", "echo a\n\necho b\n\xff\necho d\n");
         const auto worker = broker().start_cmq({"receive", "named", "--wait=5m", "--", "sh"});
         CHECK(good(send, "echo a\n\necho b\necho c\n").out == "a\nb\nc\n");
         CHECK(good({"results", "named", "friday", "-o", "template={job} {line} {input}"}).out ==
               "1 1 echo a\n2 3 echo b\n3 4 echo c\n");
-        CHECK(has(good(send, "echo a\n\necho b\necho c\n").err, "3 of 3 jobs finished earlier"));
+        CHECK(failing(send, 7, "--resume", "echo a\n\necho b\necho c\n").empty());
         good({"results", "named", "friday", "--delete"});
         failing({"results", "named", "friday"}, 3, "ticket");
         CHECK(good(send).out.empty());
@@ -303,7 +303,7 @@ TEST_SUITE("cli") {
         good({"results", "steps.fifo", "t", "--retry", "--detach", "--halt=1"});
         CHECK(report(1, "cancelled 1 job").empty());
         failing({"results", "steps.fifo", "t"}, 1, "cmq results steps.fifo t --halt 1 --retry\n");
-        send.pop_back();
+        send.back() = "--resume";
         good(send, steps + "echo more\n");
         CHECK(report(10, "2 of 3 jobs") == "more\n");
         good({"results", "steps.fifo", "t", "--retry", "--detach"});
@@ -326,7 +326,7 @@ TEST_SUITE("cli") {
         CHECK(good({"queue", "redrive", "typos"}).out == "moved 1 message\n");
         CHECK(work("typed").out == "a\n");
         CHECK(good({"results", "typed", "t"}).out == "a\n");
-        CHECK(has(good(send).err, "nothing ran"));
+        failing(send, 7, "nothing ran");
     }
 
     TEST_CASE("old results say their age and expire, and --rerun starts afresh once they end") {
@@ -342,7 +342,7 @@ TEST_SUITE("cli") {
         await("the job", [&] {
             return own.cmq({"results", "q", "-o", "template={done}"}).out == "1\n";
         });
-        CHECK(send({}).out == "1\n");
+        CHECK(send({"--resume"}).out == "1\n");
         CHECK(own.cmq({"send", "q", "--file=missing", "--results", "--ticket=nightly", "--rerun"})
                   .status == 2);
         CHECK(good(own.cmq({"results", "q", "nightly"})).out == "1\n");
@@ -350,10 +350,9 @@ TEST_SUITE("cli") {
         CHECK(fresh.out == "2\n");
         CHECK_FALSE(has(fresh.err, "nothing ran"));
         good(own.cmq({"clock", "advance", "2d"}));
-        const auto stale = send({});
-        CHECK(stale.out == "2\n");
-        CHECK_MESSAGE(has(stale.err, "nothing ran; the results are 2d"), stale.err);
-        CHECK(has(stale.err, "add --rerun"));
+        const auto stale = own.cmq({"send", "q", "true", "--ticket=nightly"}).with_status({7});
+        CHECK_MESSAGE(has(stale.err, " 2d"), stale.err);
+        CHECK(send({"--resume"}).out == "2\n");
         good(own.cmq({"clock", "advance", "2d"}));
         await("the expiry", [&] { return own.cmq({"results", "q"}).out.empty(); });
         CHECK(send({}).out == "3\n");
@@ -384,6 +383,15 @@ TEST_SUITE("cli") {
             work("nights");
         }
         CHECK(good({"results", "nights", "n"}).out == "2\n");
+    }
+
+    TEST_CASE("a ticket that lacks only the end of its input is not taken for a new batch") {
+        create("almost");
+        const auto sender = start_sender("almost", "echo a\n", {"--ticket=n"});
+        sender->signal(SIGKILL);
+        sender->finish();
+        work("almost");
+        failing({"send", "almost", "--lines", "--ticket=n"}, 7, "--resume", "echo a\n");
     }
 
     TEST_CASE("--rerun resumes a ticket whose input has not ended") {
@@ -479,7 +487,7 @@ TEST_SUITE("cli") {
             broker().start_cmq({"receive", "narrow", "--follow", "--", "grep", "-v", "1"});
         CHECK(failing({"results", "narrow", "t", "--retry"}, 10, "retrying 9 jobs\n") ==
               numbered_lines(9).substr(2));
-        CHECK(has(broker().cmq({"doctor", "-o", "json"}).out, "even if cmq results --retry"));
+        CHECK_FALSE(has(broker().cmq({"doctor"}).with_status({0, 1}).out, "\"narrow\" dropped"));
     }
 
     TEST_CASE("a function's batch is split, so that no sender reads about another message") {

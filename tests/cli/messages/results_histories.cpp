@@ -92,8 +92,8 @@ private:
     void kill_sender() {
         if (sent_ == job_count) return;
         sent_ += 1 + below(job_count - sent_);
-        const auto sender = broker_.start_cmq(
-            with_halt({"send", queue_, "--lines", "--results", "--ticket=t", "--detach"}, 0));
+        const auto sender = broker_.start_cmq(with_halt(
+            {"send", queue_, "--lines", "--results", "--ticket=t", "--resume", "--detach"}, 0));
         sender->type(numbered_lines(sent_));
         await("the jobs", [&] {
             std::istringstream counts(
@@ -106,8 +106,10 @@ private:
     }
 
     void send_all() {
-        good(cmq(with_halt({"send", queue_, "--lines", "--results", "--ticket=t", "--detach"}, 0),
-                 numbered_lines(job_count)));
+        good(cmq(
+            with_halt(
+                {"send", queue_, "--lines", "--results", "--ticket=t", "--resume", "--detach"}, 0),
+            numbered_lines(job_count)));
     }
 
     /// Returns false if no job was delivered.

@@ -115,7 +115,7 @@ TEST_SUITE("cli") {
             {std::string((16 << 20) + 1, '\n'), "the limit for --csv"},
             {"Report,\n,\nfile,title\na,b\n", "line 1: column 2 has no name", {"--skip-header"}},
             {"a|b\n", "matches the empty string", {"--colsep", "|"}},
-            {"a.b\n", "line 1: --colsep matches all of the row's text", {"--colsep", "."}},
+            {"a.b\n", "line 1: --colsep matches all of the row's text", {"--colsep", "[a-z.]"}},
             {"a,b\n", "--csv < FILE", {"--lines"}},
             {"a,b\n", "--csv < FILE", {"--base64"}},
             {"a,b\nc\n", "line 2: the row has 1 column", {"--results"}},

@@ -187,6 +187,35 @@ def test_a_named_batch_goes_on_when_the_command_is_repeated(cmq, number):
 
 
 @pytest.mark.usefixtures("broker")
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_jobs_that_had_begun_are_finished_although_they_have_left_the_input(cmq, number):
+    command = start_gated(cmq, "--ticket=t", jobs="ab")
+    (os.killpg if number == signal.SIGINT else os.kill)(command.pid, number)
+    command.wait(TIMEOUT)
+    wait_until("the jobs to end", lambda: not any(map(is_running, words_in(cmq, "pids"))))
+    (cmq.home / "go").touch()
+    cmq("clock", "advance", "8s")
+    assert cmq("run", "--ticket=t", "--resume", "--", *GATED, stdin=lines("c")) == did("c")
+    assert ran(cmq) == list("abc")
+
+
+@pytest.mark.usefixtures("broker")
+def test_an_old_failure_does_not_halt_an_inbox(cmq):
+    resume = ("run", "--ticket=t", "--resume", "--halt=1", "--")
+    cmq(*resume, "false", stdin=lines("a"), statuses=[1])
+    assert cmq(*resume, "echo", stdin=lines("a", "b"), statuses=[10]) == "b\n"
+    assert cmq(*resume, "echo", stdin=lines("c")) == "c\n"
+
+
+@pytest.mark.usefixtures("broker")
+def test_a_reader_that_leaves_makes_no_named_job_run_twice(cmq):
+    job = 'echo "$1" >> ran; sleep 0.2; echo "$1"'
+    script = 'seq 9 | "$0" run --ticket=t --resume --parallel=2 -- sh -c "$1"'
+    cmq.execute("sh", "-c", f"{script} | head -1; {script}", cmq.binary, job)
+    assert ran(cmq) == list("123456789")
+
+
+@pytest.mark.usefixtures("broker")
 def test_an_ended_batch_is_resumed_retried_or_run_afresh_only_on_request(cmq):
     def run(option, jobs, status=0):
         return cmq("run", "--ticket=t", *option.split(), "--", *NOTING, stdin=lines(*jobs), statuses=[status])

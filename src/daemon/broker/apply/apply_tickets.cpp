@@ -198,9 +198,10 @@ JobState state_of_job(Core& core, Queue& queue, const TicketEntry& entry) {
     const auto& result = entry.result();
     if (!is_unfinished(core, queue, entry))
         return has_succeeded(result) ? JobState::succeeded : JobState::failed;
+    // A worker that is stopped gives its job back without using up an attempt.
     const auto* held = queue.held.find(result.sequence);
     const bool has_begun =
-        result.attempts + result.redeliveries > 0 || (held && held->receives > 0);
+        result.attempts + result.redeliveries > 0 || (held && held->phase != HeldPhase::delayed);
     return has_begun ? JobState::begun : JobState::waiting;
 }
 

@@ -10,7 +10,6 @@
 #include "base/text.h"
 #include "cli/input.h"
 #include "flow/receive/tally.h"
-#include "flow/send/outgoing.h"
 #include "wire/form_content.h"
 
 namespace cmq::cmd {
@@ -59,7 +58,7 @@ StageOutput::StageOutput(const std::string& queue, const client::Message& job,
 }
 
 Status StageOutput::check_sizes(std::int64_t bytes_max) const {
-    const auto beside = counted_bytes_of(options_.attributes);
+    const auto beside = client::counted_bytes_of(options_.attributes);
     for (const auto& body : bodies_)
         if (std::cmp_greater(body.size() + beside, bytes_max))
             return fail(Code::invalid, "a line has " + counted(body.size() + beside, "byte") +

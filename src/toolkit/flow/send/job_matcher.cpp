@@ -74,8 +74,10 @@ std::string JobMatcher::summary() const {
     auto text = std::to_string(matched_and_ended_) + " of " + counted(lines_.size(), "line") +
                 " had run earlier";
     if (count_unmatched() == 0) return text;
+    const auto unfinished = count_unmatched(State::waiting) + count_unmatched(State::begun);
     return text + "; it has " + counted(count_unmatched(), "other job") + ", of which " +
-           std::to_string(count_unmatched(State::failed)) + " did not succeed";
+           std::to_string(count_unmatched(State::failed)) + " did not succeed" +
+           (unfinished > 0 ? ", and " + std::to_string(unfinished) + " did not end yet" : "");
 }
 
 Result<client::ResultPage> JobMatcher::read(client::Ticket& ticket,

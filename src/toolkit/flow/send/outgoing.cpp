@@ -7,7 +7,6 @@
 #include "api/errors.h"
 #include "api/limits.h"
 #include "api/message.h"
-#include "api/trace_context.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/text.h"
@@ -68,17 +67,9 @@ bool is_told(std::uint64_t number, const Error& error) { return number > 0 && is
 
 }  // namespace
 
-std::size_t counted_bytes_of(const client::MessageAttributes& attributes) {
-    std::size_t bytes = 0;
-    for (const auto& [name, value] : attributes)
-        if (!name.starts_with(broker::note_prefix) && !broker::is_trace_context(name, value))
-            bytes += name.size() + value.size();
-    return bytes;
-}
-
 Error with_size_advice(Error refusal, const OutgoingMessage& message) {
     if (!api::is(refusal, broker::Reason::body_too_large)) return refusal;
-    const auto beside = counted_bytes_of(message.options.attributes);
+    const auto beside = client::counted_bytes_of(message.options.attributes);
     if (std::cmp_less_equal(message.body.size() + beside, broker::max_message_bytes.most))
         return refusal;
     refusal.message = "the body has " + std::to_string(message.body.size()) + " bytes" +

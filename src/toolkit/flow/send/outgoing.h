@@ -37,9 +37,6 @@ struct OutgoingMessage {
         false;  // Its line has the mark of a transaction that was never committed.
 };
 
-/// Returns how much `attributes` add to the size of a message.
-std::size_t counted_bytes_of(const client::MessageAttributes& attributes);
-
 /// Returns the refusal of `message` with its real cause, if that is a size that no queue or topic
 /// allows. The broker's advice to raise the limit would not help then.
 Error with_size_advice(Error refusal, const OutgoingMessage& message);

@@ -276,7 +276,8 @@ void ResultCollector::explain_stall() {
     const bool is_private = options_.has_own_worker && !is_named_;  // Nobody could act on a cause.
     if (is_private || clock_.steady() < stalled_since_ + stall_time) return;
     stalled_since_ = clock_.steady();
-    const auto cause = cause_of_stall(client_, queue_);
+    const auto cause =
+        obstacle_.empty() ? cause_of_stall(client_, queue_) : StallCause{obstacle_, obstacle_};
     if (!cause.text.empty() && std::exchange(told_stall_, cause.identity) != cause.identity)
         progress_.say("waiting: " + cause.text);
 }

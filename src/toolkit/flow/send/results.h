@@ -65,6 +65,8 @@ public:
     void follow(const JobMatcher& matcher) { matcher_ = &matcher; }
     /// While the results are held, `collect` prints none.
     void hold(bool is_held) { is_held_ = is_held; }
+    /// Names the cause of a stall in place of the queue's; empty: there is none.
+    void set_obstacle(std::string text) { obstacle_ = std::move(text); }
     void note_sent(std::span<const std::string> ids);  // counts sent jobs, by their message ids
     /// Prints results until all are in, a signal comes, or `has_other_work` returns true. After any
     /// error the caller must stop sending jobs. Code::partial means --halt cancelled the batch.
@@ -145,6 +147,7 @@ private:
     bool is_halted_ = false, is_held_ = false;
     const JobMatcher* matcher_ = nullptr;  // If it is set, job numbers here are its positions.
     bool was_page_empty_ = false;
+    std::string obstacle_{};
     Steady next_look_{};  // when to poll for results even if more jobs are waiting to be sent
     Steady stalled_since_ = clock_.steady();
     std::string told_stall_{};        // the identity of the latest cause that was printed
