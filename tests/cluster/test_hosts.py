@@ -254,7 +254,7 @@ def test_a_shard_that_is_restored_on_a_new_host_finds_its_address(cmq):
 
 
 def manual_section(page, title):
-    return re.search(rf"(?ms)^## {title}\n(.*?)(?=^## |\Z)", (ROOT / f"man/{page}.md").read_text())[1]
+    return re.search(rf"(?ms)^###? {title}\n(.*?)(?=^## |\Z)", (ROOT / f"man/{page}.md").read_text())[1]
 
 
 def manual(page, title, beginning):
