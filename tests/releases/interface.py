@@ -241,7 +241,8 @@ class Tour:
                 sender = self.cmq.start("send", "convert", "--results", "job", stdout=full, stderr=subprocess.PIPE)
             self(re.search(r"results convert \w+", sender.communicate(timeout=TIMEOUT)[1].decode())[0], forms=[form])
         if any(line.startswith("option send: --ticket") for line in self.lines):
-            for line in ("send convert --results --ticket named --rerun job", "results convert", "results convert named"):
+            for line in ("send convert --results --ticket named --rerun job", "results convert",
+                         "results convert named"):
                 self(line)
         worker.terminate()
         worker.wait(TIMEOUT)

@@ -96,10 +96,10 @@ def test_the_options_of_the_worker_and_of_the_sender(cmq):
     assert [json.loads(line)["status"] for line in (cmq.home / "log").read_text().splitlines()][:2] == [0, 124]
 
 
-@pytest.mark.parametrize("words", [[], ["--", "no-such-program"], ["--resume", "--", "true"],
-                                   ["--endpoint", "http://127.0.0.1:1", "--", "true"], ["--null", "--csv", "--", "true"],
-                                   ["--ticket", "a.b", "--", "true"], ["--ticket=a", "--retry", "--rerun", "--", "true"],
-                                   ["--", "sh", "-c", "echo {}"]])
+@pytest.mark.parametrize("words", [
+    [], ["--", "no-such-program"], ["--resume", "--", "true"], ["--endpoint", "http://127.0.0.1:1", "--", "true"],
+    ["--null", "--csv", "--", "true"], ["--ticket", "a.b", "--", "true"],
+    ["--ticket=a", "--retry", "--rerun", "--", "true"], ["--", "sh", "-c", "echo {}"]])
 def test_a_wrong_command_line_starts_nothing(cmq, words):
     cmq("run", *words, stdin=lines("a"), statuses=[2])
     assert not (cmq.home / ".config").exists()
@@ -153,7 +153,7 @@ def test_an_output_above_a_mebibyte_fails_its_job(cmq):
 def test_a_full_temporary_directory_is_an_error(cmq):
     unshare = ["unshare", "--map-root-user", "--mount"]
     need_to_run([*unshare, "true"], "user and mount namespaces")
-    script = 'mount -t tmpfs -o size=1m,mode=700 none "$TMPDIR"; "$0" run -- touch; status=$?; ls "$TMPDIR"; exit $status'
+    script = 'mount -t tmpfs -o size=1m,mode=700 none "$TMPDIR"; "$0" run -- touch; was=$?; ls "$TMPDIR"; exit $was'
     done = cmq.execute(*unshare, "sh", "-c", script, cmq.binary, stdin=lines("made"), statuses=[8])
     assert "TMPDIR" in done.stderr and done.stdout == "" and not (cmq.home / "made").exists()
 

@@ -310,7 +310,8 @@ Outcome on(Core& core, const Context& context, const ListTickets& question) {
                !may_name_ticket(core, context, queue, *ticket);
     });
     const auto sorted = std::min<std::size_t>(tickets.size(), result_page_max + 1);
-    std::ranges::partial_sort(tickets, tickets.begin() + sorted, {}, &Queue::id);
+    std::ranges::partial_sort(tickets, tickets.begin() + static_cast<std::ptrdiff_t>(sorted), {},
+                              &Queue::id);
     TicketList list{.can_halt = true};
     if (sorted > result_page_max) list.next = tickets[result_page_max]->id().value;
     tickets.resize(std::min<std::size_t>(sorted, result_page_max));
