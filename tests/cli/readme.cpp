@@ -111,10 +111,10 @@ TEST_SUITE("cli") {
         const TemporaryDirectory home;
         home.write("man/a b.md", "one two\n");
         home.write("man/c.md", "three\n");
-        const auto outcome = after_quick_start(home, block_with("cmq run"));
-        CHECK_MESSAGE(
-            outcome.out.ends_with("\n2 man/a b.md\n1 man/c.md\n2 man/a b.md\n1 man/c.md\n"),
-            outcome.out);
+        const auto block = block_with("ls man/*.md");
+        const auto printed = after_quick_start(home, block).out;
+        CHECK_MESSAGE(count(printed, "2 man/a b.md\n1 man/c.md\n") == count(block, "ls man/*.md"),
+                      printed);
     }
 
     SCENARIO("jobs with a program of their own report the outputs in the order of the input") {
