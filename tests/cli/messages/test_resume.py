@@ -1,10 +1,11 @@
 """`cmq send --resume`: whatever the history of a ticket, each line of the input has exactly one job."""
 
 import json
-import os
 import random
+import re
 import subprocess
 from collections import Counter
+from pathlib import Path
 
 import pytest
 
@@ -107,7 +108,10 @@ def test_a_million_lines_resume_in_a_hundred_mebibytes(cmq):
     cmq(*SEND, "--detach", stdin=text_of(lines), timeout=1800)
     cmq("results", "q", "t", "--cancel", timeout=1800)
     random.Random(1).shuffle(lines)
-    sender = start_sender(cmq, "input", lines, "-o", "template={job}")
-    del lines
-    assert sum(1 for _ in sender.stdout) == 1_000_000
-    assert os.wait4(sender.pid, 0)[2].ru_maxrss < 100 << 10
+    sender = start_sender(cmq, "input", lines)
+    for _ in range(len(lines) - 1_000):  # The rest does not fit into the pipe, so the sender is still there.
+        assert sender.stdout.readline()
+    peak = re.search(r"VmHWM:\s*(\d+) kB", Path(f"/proc/{sender.pid}/status").read_text())[1]
+    print("peak KiB:", peak)
+    assert len(sender.stdout.readlines()) == 1_000
+    assert int(peak) < 100 << 10

@@ -74,21 +74,24 @@ Status JobHandler::send_output(Key key, const client::Message& job, const client
                     rules.sends_lines ? "it is larger than 16 MiB" : "it is larger than 1 MiB");
     const auto activity = "send to " + in_quotes(target);
     const StageOutput output(options_.job.queue, job, run.output, rules);
-    broker::Attributes limits{.max_messages = 1};
+    broker::Attributes limits;
+    limits.max_messages = 1;
     if (rules.sends_lines && !output.bodies().empty()) {
-        CMQ_TRY(shell_.while_leased(key, activity, [&]() -> Status {
+        const auto read_limits = [&]() -> Status {
             limits = CMQ_TRY(client_.queue(target)).attributes;
             return {};
-        }));
+        };
+        CMQ_TRY(shell_.while_leased(key, activity, read_limits));
         CMQ_TRY(output.check_sizes(limits.max_message_bytes));
     }
     for (std::size_t first = 0; first < output.bodies().size();) {
         const auto part = output.part_from(first, limits.max_messages);
         const auto call = CMQ_TRY(client::sending(target, part.bodies, part.options));
-        CMQ_TRY(shell_.while_leased(key, activity, [&]() -> Status {
+        const auto send = [&]() -> Status {
             CMQ_TRY(client_.put(call, client::Calls::settling));
             return {};
-        }));
+        };
+        CMQ_TRY(shell_.while_leased(key, activity, send));
         first += part.bodies.size();
     }
     return {};
