@@ -57,15 +57,17 @@ void Timetable::add() {
 void Timetable::look() {
     counter_.call(
         Operation::recur, engine::Look{broker::Query{{}, broker::ListSchedules{}}, {}},
-        [this](const broker::Answer& answer) {
+        [this, ends = ends_](const broker::Answer& answer) {
             if (!answer.outcome || !open_) return;  // or it is being removed
             for (const auto& schedule : std::get<broker::ScheduleList>(*answer.outcome).schedules)
-                if (schedule.name == schedule_ && schedule.next <= counter_.wall()) run(schedule);
+                if (schedule.name == schedule_ && schedule.next <= counter_.wall())
+                    run(schedule, ends);
         },
         [] {});
 }
 
-void Timetable::run(const broker::ScheduleView& schedule) {
+/// A schedule that was removed since the look, when `ends_` was `ends`, promises nothing.
+void Timetable::run(const broker::ScheduleView& schedule, unsigned ends) {
     const bool is_new = schedule.next == Stamp{};
     const auto from = is_new ? counter_.wall() : schedule.next;
     const auto body = std::to_string(schedule.id) + '-' +
@@ -77,7 +79,7 @@ void Timetable::run(const broker::ScheduleView& schedule) {
     }
     counter_.call(
         Operation::recur, request_of(command),
-        [this, body, is_new, ends = ends_](const broker::Answer& answer) {
+        [this, body, is_new, ends](const broker::Answer& answer) {
             if (answer.outcome && !is_new && ends == ends_) runs_[body].promised = true;
         },
         [] {});

@@ -31,7 +31,7 @@ private:
     void add();
     void end();
     void look();
-    void run(const broker::ScheduleView& schedule);
+    void run(const broker::ScheduleView& schedule, unsigned ends);
     void receive();
     void take(const broker::Answer& answer);
     void remove();
