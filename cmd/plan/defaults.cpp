@@ -87,6 +87,7 @@ Defaulted<client::SubscribeOptions> subscription_defaults(
     const client::SubscribeOptions& given, const client::SubscriptionDetails& present,
     const broker::SubscriptionAttributes& usual) {
     auto values = present.attributes;
+    values.content_type.clear();  // The web server may depend on it, so only a named one changes.
     if (is_webhook_target(present.to)) {
         values.headers = present.headers_digest;
         values.basic_auth = present.basic_auth_digest;

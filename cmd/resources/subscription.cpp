@@ -164,6 +164,10 @@ struct SubscriptionSet final : SubscriptionCommand {
         if (keep_old_secret)
             options.secret = CMQ_TRY(
                 explain(client, "change", full_name(), secret_to_send(client, options.secret)));
+        if (!options.to.empty() || !options.content.empty())
+            options = with_content_type(CMQ_TRY(explain(client, "change", full_name(),
+                                                        client.topics().subscription(topic, name))),
+                                        std::move(options));
         if (const auto done = consent.change(context, client, topic, name, options); !done)
             return explained(client, "change", full_name(), options, done.error());
         if (wants_all)

@@ -311,9 +311,11 @@ Verdict verdict_on(const broker::PushTarget& target,
                    const Result<net::HttpClient::Response>& response) {
     if (!response) return {failure_text(response.error().message)};
     constexpr int too_large = 413;
-    if (response->status < 200 || response->status >= 300)
-        return {std::string(api::status_failure_prefix) + std::to_string(response->status), false,
-                response->status == too_large};
+    if (const auto status = response->status; status / 100 != 2) {
+        auto failure = std::string(api::status_failure_prefix) + std::to_string(status);
+        if (status / 100 == 3) failure += "; redirects are not followed";
+        return {std::move(failure), false, status == too_large};
+    }
     if (target.protocol == broker::Protocol::stream)
         return verdict_on_stream(target, response->body);
     return {};

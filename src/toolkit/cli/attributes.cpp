@@ -545,7 +545,9 @@ client::SubscribeOptions with_subscription_defaults(client::SubscribeOptions giv
     if (!attributes.max_messages) attributes.max_messages = broker::no_backlog_limit;
     if (!attributes.max_bytes) attributes.max_bytes = broker::no_backlog_limit;
     if (!attributes.rewind && given.to.empty()) attributes.rewind = broker::usual_rewind;
-    return given;
+    client::SubscriptionDetails absent;
+    absent.content = "json";
+    return with_content_type(absent, std::move(given));
 }
 
 std::int64_t new_rewind(std::int64_t retention) {

@@ -13,6 +13,13 @@ bool is_web_server(std::string_view to) {
     return to.starts_with("http://") || to.starts_with("https://");
 }
 
+std::string_view default_content_type(const client::SubscriptionDetails& subscription) {
+    // A webhook from SNS's Subscribe stores the content json, but gets envelopes.
+    const bool is_json = is_web_server(subscription.to) && subscription.content == "json" &&
+                         subscription.attributes.confirmation.empty();
+    return is_json ? "application/json" : "";
+}
+
 /// Returns the attributes of `present`, with stand-ins for the values that are not revealed.
 broker::SubscriptionAttributes with_stand_ins(const client::SubscriptionDetails& present) {
     auto attributes = present.attributes;
@@ -25,6 +32,15 @@ broker::SubscriptionAttributes with_stand_ins(const client::SubscriptionDetails&
 
 bool is_webhook_target(std::string_view to) {
     return is_web_server(to) || to.starts_with("function:");
+}
+
+client::SubscribeOptions with_content_type(const client::SubscriptionDetails& present,
+                                           client::SubscribeOptions options) {
+    const auto before = default_content_type(present);
+    const auto after = default_content_type(changed(present, options));
+    auto& type = options.attributes.content_type;
+    if (!type && present.attributes.content_type == before && after != before) type = after;
+    return options;
 }
 
 std::vector<Difference> secret_differences(const client::SubscriptionDetails& present,

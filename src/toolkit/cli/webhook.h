@@ -13,6 +13,12 @@ namespace cmq::cmd {
 /// Returns whether the subscription target `to` (as for --to) is a URL or a serverless function.
 bool is_webhook_target(std::string_view to);
 
+/// Returns `options` with the content type that suits the subscription after the change, unless
+/// they name a type or `present` has one of its own. A webhook with JSON content gets
+/// application/json, which web frameworks require; the broker's default is that of the CMQ API.
+client::SubscribeOptions with_content_type(const client::SubscriptionDetails& present,
+                                           client::SubscribeOptions options);
+
 /// Returns how `options` change a subscription's headers and credentials, with the values hidden.
 std::vector<Difference> secret_differences(const client::SubscriptionDetails& present,
                                            const client::SubscribeOptions& options);

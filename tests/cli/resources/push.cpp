@@ -49,7 +49,7 @@ TEST_SUITE("cli") {
         good({"publish", "hooks", "second"});
         for (const auto* body : {"first", "first", "second"}) {
             const auto request = hook.next();
-            CHECK(request["headers"]["Content-Type"] == "text/plain");
+            CHECK(request["headers"]["Content-Type"] == "application/json");
             const auto message = Json::parse(request["body"].get<std::string>());
             CHECK(message["topicName"] == "hooks");
             CHECK(message["subscriptionName"] == "whole");

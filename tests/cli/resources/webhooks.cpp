@@ -69,7 +69,7 @@ TEST_SUITE("cli") {
         CHECK(id(other) != id(refused));
         CHECK_FALSE(has(id(refused).get<std::string>(), "."));
         CHECK(retried["headers"]["webhook-timestamp"] != refused["headers"]["webhook-timestamp"]);
-        CHECK(refused["headers"]["Content-Type"] == "text/plain");
+        CHECK(refused["headers"]["Content-Type"] == "application/json");
         CHECK(has(good({"subscription", "show", "signed.a", "--reveal"}).out, secret));
 
         good({"subscription", "test", "signed.a"});

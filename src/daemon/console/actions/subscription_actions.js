@@ -81,6 +81,12 @@ function editableSettings({ protocol, endpoint, filterTag = [], bindingKey = [] 
   ];
 }
 
+/** @param {Subscription} subscription @param {{ protocol?: unknown }} changes */
+function becomesJsonWebhook({ protocol, notifyContentFormat, contentType }, changes) {
+  const isNew = protocol !== "http" && changes.protocol === "http";
+  return isNew && notifyContentFormat === "JSON" && !contentType;
+}
+
 /** @param {Context} context @param {Subscription} subscription */
 export function editSubscription(context, subscription) {
   const name = subscription.subscriptionName;
@@ -106,9 +112,11 @@ export function editSubscription(context, subscription) {
       if (changed.length === 0) return "Nothing was changed.";
       const clears = (/** @type {string} */ option) =>
         changed.some((each) => each.option === option) && parseList(values[option]).length === 0;
+      const named = settings.paramsOf(changed, subscription, values);
       const params = {
-        ...settings.paramsOf(changed, subscription, values),
+        ...named,
         deadLetterQueueNameCleared: clears("--dead-letter") || undefined,
+        contentType: becomesJsonWebhook(subscription, named) ? "application/json" : undefined,
       };
       await changeSettings(context, task, name, params);
       if (clears("--tag"))

@@ -155,7 +155,9 @@ export function subscribe(context, topic) {
       const secret = target.protocol === "function" ? newSecret() : undefined;
       const backlog = { msgRetentionSeconds: forever, ...noBacklogLimits };
       const rewindSeconds = to ? undefined : queueDefaults.rewindSeconds;
-      await api.change("Subscribe", { ...params, ...target, ...backlog, rewindSeconds, secret });
+      const contentType = target.protocol === "http" ? "application/json" : undefined;
+      const settings = { ...backlog, rewindSeconds, secret, contentType };
+      await api.change("Subscribe", { ...params, ...target, ...settings });
       return `Subscribed ${topicName}.${name}.`;
     },
   });
