@@ -129,7 +129,8 @@ std::string_view trace_header_of(const Request& request) {
 
 /// Where the client thinks that the broker is, also behind a port mapping or a proxy.
 std::string origin_of(const Request& request) {
-    const bool is_secure = request.secure || request.header("X-Forwarded-Proto") == "https";
+    const auto forwarded = request.header("X-Forwarded-Proto");
+    const bool is_secure = forwarded == "https" || (request.secure && forwarded != "http");
     std::string origin(is_secure ? "https://" : "http://");
     origin += request.header("Host").substr(0, 300);
     return origin;

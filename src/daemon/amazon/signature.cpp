@@ -242,7 +242,9 @@ Checked<auth::Caller> verify(Claim claim, const Request& request, const auth::Pa
     if (!signer)
         return refuse(errors::wrong_signature,
                       "The request signature we calculated does not match the signature you "
-                      "provided. Check the secret key.");
+                      "provided. Check the secret key. The request arrived with the Host " +
+                          printable(quoted_text(request.header("Host"))) +
+                          "; a proxy must not change that header.");
     if (const auto& accepted = signer->aws4().accepted(); !accepted)
         return refuse(errors::wrong_signature, accepted.error().message);
     if (known->expires && *known->expires <= now)
