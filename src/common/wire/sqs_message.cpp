@@ -15,6 +15,9 @@ namespace {
 
 constexpr std::size_t type_bytes_max = 256;
 
+/// The MessageGroupId that a FIFO queue shows for a message that another API sent without a group.
+constexpr std::string_view default_group = "cmq.default";
+
 /// A stored envelope ends with its UnsubscribeURL, which lacks the name of the subscription.
 constexpr std::string_view unaddressed_end = R"(:"})";
 
@@ -67,12 +70,16 @@ Texts system_attributes_of(const Scope& scope, std::string_view queue,
     const auto add = [&all](const char* name, std::string_view value) {
         if (!value.empty()) all.emplace_back(name, value);
     };
-    add("MessageGroupId", properties.group);
+    add("MessageGroupId", is_fifo && properties.group.empty() ? default_group : properties.group);
     add("AWSTraceHeader", properties.find(trace_note));
     if (origin && !broker::subscription_in(origin->queue))
         add("DeadLetterQueueSourceArn", scope.arn_of("sqs", origin->queue));
-    if (is_fifo) add("MessageDeduplicationId", properties.find(dedup_note));
-    if (is_fifo) add("SequenceNumber", sequence_number_of(delivery.id));
+    if (!is_fifo) return all;
+    const auto dedup_id = properties.find(dedup_note);
+    add("MessageDeduplicationId", dedup_id.empty()
+                                      ? message_id_of(delivery.id, delivery.salt, delivery.copy)
+                                      : std::string(dedup_id));
+    add("SequenceNumber", sequence_number_of(delivery.id));
     return all;
 }
 

@@ -50,6 +50,27 @@ def a_record_has_what_the_sender_gave_and_was_told(aws):
 
 
 @only("boto3")
+def every_fifo_message_shows_a_group_and_a_deduplication_id(aws):
+    def order(attributes):
+        return attributes.get("MessageGroupId"), attributes.get("MessageDeduplicationId")
+
+    queue = aws.fifo_queue()
+    cmq("send", queue.name, "bare")
+    cmq("send", queue.name, "grouped", "--group", "g")
+    queue.send("complete", MessageGroupId="h", MessageDeduplicationId="d")
+    messages = {message["Body"]: message for message in queue.receive(VisibilityTimeout=0)}
+    expected = {"bare": ("cmq.default", messages["bare"]["MessageId"]),
+                "grouped": ("g", messages["grouped"]["MessageId"]), "complete": ("h", "d")}
+    assert {body: order(message["Attributes"]) for body, message in messages.items()} == expected
+    records = [record for _ in expected for record in _records(queue)]
+    assert {record["body"]: order(record["attributes"]) for record in records} == expected
+
+    standard = aws.queue()
+    cmq("send", standard.name, "bare")
+    assert order(standard.receive_one()["Attributes"]) == (None, None)
+
+
+@only("boto3")
 def a_notification_is_an_envelope_without_attributes(aws):
     topic = aws.topic()
     queue = topic.subscribe().queue
