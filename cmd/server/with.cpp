@@ -345,7 +345,8 @@ struct With final : Command {
         Words options{"--port", std::to_string(port.value_or(0))};
         if (http_port) options.insert(options.end(), {"--http-port", std::to_string(*http_port)});
         for (const auto& queue : queues) options.insert(options.end(), {"--queue", queue});
-        if (!seed.empty()) options.insert(options.end(), {"--seed", seed.string()});
+        if (!seed.empty())
+            options.insert(options.end(), {"--seed", seed.string(), "--refuse-hidden-fifo"});
         for (const auto& [name, value] : seed_variables)
             options.insert(options.end(), {"--var", name + '=' + value});
         CMQ_TRY(brokers.add(options, data));

@@ -22,6 +22,7 @@ struct QueueWish {
     std::optional<bool> priorities{}, fair{};
     Pairs written{};  // the file's keys and values; a list has a pair for each item
     bool has_amazon_rules = false;
+    bool has_zero_timeout = false;  // a visibility timeout of 0, which `given` cannot hold
 
     void describe(Arguments& arguments);
     Result<QueueWish> without(const Words& keys) const;
@@ -112,6 +113,7 @@ struct Description : Resources {
     /// Why each entry was left out whose text was probably meant otherwise; see check_lookalikes.
     /// `cmq apply` refuses such a file, but a broker must start.
     Words misread{};
+    bool refuses_hidden_fifo = false;  // a starting broker otherwise only warns; see PlanOptions
 };
 
 /// Adds --var.
