@@ -378,6 +378,7 @@ Result<broker::AttributeChanges> QueueAttributes::changes(
 Pairs settings_of(const broker::Attributes& queue,
                   const std::optional<broker::TransactionPolicy>& transactions) {
     Pairs settings;
+    if (queue.visibility_timeout == 0) settings.emplace_back("visibility_timeout", "0s");
     add_numbers(settings, broker::queue_table, queue);
     if (const auto retry = retry_delay_of(queue); !retry.empty())
         settings.emplace_back("retry_delay", retry);
