@@ -1,0 +1,143 @@
+"""man/examples/cloudformation.py creates the queues, topics and subscriptions of a template."""
+
+import json
+import os
+import shlex
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+import boto3
+import pytest
+
+from broker import Broker
+from process import ROOT, Command
+
+SCRIPT = ROOT / "man/examples/cloudformation.py"
+SQS, SNS = "arn:aws:sqs:us-east-1:000000000000:", "arn:aws:sns:us-east-1:000000000000:"
+SAM = """
+AWSTemplateFormatVersion: 2010-09-09
+Transform: AWS::Serverless-2016-10-31
+Parameters:
+  Stage: {Type: String, Default: dev}
+  Timeout: {Type: Number, Default: 45}
+  Kinds: {Type: CommaDelimitedList, Default: "paid, sent"}
+  Unused: {Type: String}
+Conditions:
+  Live: !Equals [!Ref Stage, live]
+  Trial: !And [!Not [!Condition Live], !Or [!Condition Live, !Equals [!Ref Timeout, 45]]]
+Resources:
+  Work:
+    Type: AWS::SQS::Queue
+    Properties:
+      QueueName: !Sub ${AWS::StackName}-${Stage}
+      FifoQueue: false
+      VisibilityTimeout: !Ref Timeout
+      DelaySeconds: !If [Live, 9, !Ref AWS::NoValue]
+      KmsMasterKeyId: !ImportValue key
+      RedrivePolicy: {deadLetterTargetArn: !GetAtt Failed.Arn, maxReceiveCount: 3}
+  Failed:
+    Type: AWS::SQS::Queue
+    Condition: Trial
+    Properties: {QueueName: !Sub ["${Base}-${Events.TopicName}", {Base: !Join [_, [dead, !Ref Stage]]}]}
+  Audit: {Type: AWS::SQS::Queue, Condition: Live}
+  Events:
+    Type: AWS::SNS::Topic
+    Properties:
+      Subscription:
+        - {Protocol: email, Endpoint: ann@example.com}
+        - !If [Live, {Protocol: sqs, Endpoint: !GetAtt Audit.Arn}, !Ref AWS::NoValue]
+        - {Protocol: https, Endpoint: "https://pager.invalid/hook"}
+  Ordered: {Type: AWS::SNS::Topic, Properties: {FifoTopic: true, ContentBasedDeduplication: true}}
+  Paid:
+    Type: AWS::SNS::Subscription
+    Properties:
+      {TopicArn: !Ref Events, Protocol: sqs, Endpoint: !GetAtt [Work, Arn], RawMessageDelivery: true,
+       FilterPolicy: {kind: !Ref Kinds, price: [{numeric: [">", 5]}]}}
+  Ship:
+    Type: AWS::Serverless::Function
+    Properties:
+      Events:
+        Direct: {Type: SNS, Properties: {Topic: !Ref Events}}
+        Queued: {Type: SNS, Properties: {Topic: !Ref Ordered, SqsSubscription: true}}
+"""
+QUEUE = {"Type": "AWS::SQS::Queue"}
+
+
+class Account:
+    def __init__(self, broker: Broker) -> None:
+        self.cmq, self.endpoint = broker.cmq, broker.url()
+        self.sqs, self.sns = (boto3.client(name, endpoint_url=self.endpoint, region_name="us-east-1",
+                                           aws_access_key_id="test", aws_secret_access_key="test")
+                              for name in ("sqs", "sns"))
+
+    def deploy(self, template: str, *words: str, status: int = 0) -> str:
+        (self.cmq.home / "template").write_text(template)
+        variables = {"AWS_ENDPOINT_URL_SQS": self.endpoint, "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "x"}
+        done = self.cmq.execute(sys.executable, SCRIPT, "template", *words, variables=variables, statuses=[status])
+        assert "Traceback" not in done.stderr
+        return done.stdout + done.stderr
+
+    def queues(self) -> dict[str, Any]:
+        urls = {url.rpartition("/")[2]: url for url in self.sqs.list_queues().get("QueueUrls", [])}
+        return {name: self.sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["All"])["Attributes"]
+                for name, url in urls.items()}
+
+
+@pytest.fixture
+def account(file_broker: Broker) -> Iterator[Account]:
+    yield Account(file_broker)
+    file_broker.cmq("reset")
+
+
+def test_a_sam_template_in_yaml(account: Account) -> None:
+    for _ in range(2):  # A second run changes nothing.
+        said = account.deploy(SAM, "Stage=test", "AWS::StackName=shop")
+    skipped = [line for line in said.splitlines() if line.startswith("skipped")]
+    assert len(skipped) == 4
+    assert all(name in "".join(skipped) for name in ("Audit:", "pager.invalid", "Ship:", "ShipDirect:"))
+    queues = account.queues()
+    assert queues.keys() == {"shop-test", "dead_test-Events", "ShipQueuedQueue.fifo", "email-ann-example-com"}
+    work = queues["shop-test"]
+    assert (work["VisibilityTimeout"], work["DelaySeconds"]) == ("45", "0")
+    assert json.loads(work["RedrivePolicy"]) == {"deadLetterTargetArn": SQS + "dead_test-Events", "maxReceiveCount": 3}
+    subscriptions = {(each["TopicArn"], each["Endpoint"]): each["SubscriptionArn"]
+                     for each in account.sns.list_subscriptions()["Subscriptions"]}
+    paid = (SNS + "Events", SQS + "shop-test")
+    assert subscriptions.keys() == {paid, (SNS + "Events", "ann@example.com"),
+                                    (SNS + "Ordered.fifo", SQS + "ShipQueuedQueue.fifo")}
+    attributes = account.sns.get_subscription_attributes(SubscriptionArn=subscriptions[paid])["Attributes"]
+    assert attributes["RawMessageDelivery"] == "true"
+    assert json.loads(attributes["FilterPolicy"]) == {"kind": ["paid", "sent"], "price": [{"numeric": [">", 5]}]}
+
+
+@pytest.mark.parametrize("name, named", [({"Fn::ImportValue": "other"}, "ImportValue"),
+                                         ({"Ref": "Missing"}, "Missing"),
+                                         ({"Fn::Sub": "${Stored}"}, "Stored=VALUE"),
+                                         ({"Fn::GetAtt": ["Bucket", "Arn"]}, "Bucket"),
+                                         ({"Fn::GetAtt": ["Second", "QueueName"]}, "recursion"),
+                                         ("{{resolve:ssm:name}}", "resolve:ssm")])
+def test_nothing_is_created_if_a_value_cannot_be_resolved(account: Account, name: Any, named: str) -> None:
+    template = {"Parameters": {"Stored": {"Type": "AWS::SSM::Parameter::Value<String>", "Default": "path"}},
+                "Resources": {"First": QUEUE, "Bucket": {"Type": "AWS::S3::Bucket"},
+                              "Second": QUEUE | {"Properties": {"QueueName": name}}}}
+    assert named in account.deploy(json.dumps(template), status=1)
+    assert not account.queues()
+
+
+def test_a_misspelt_parameter_and_another_kind_of_file_fail(account: Account) -> None:
+    assert "Stag" in account.deploy(SAM, "Stag=test", "AWS::StackName=shop", status=1)
+    assert "serverless package" in account.deploy("service: shop\nresources: {Resources: {}}", status=1)
+
+
+def test_a_template_in_json_as_an_init_script(cmq: Command) -> None:
+    """CDK and the Serverless Framework write long forms, and join ARNs from pseudo parameters."""
+    parts = ["arn", {"Ref": "AWS::Partition"}, "sns", {"Ref": "AWS::Region"}, {"Ref": "AWS::AccountId"}, "News"]
+    subscription = {"Protocol": "sqs", "TopicArn": {"Fn::Join": [":", parts]}, "RawMessageDelivery": "true",
+                    "Endpoint": {"Fn::GetAtt": ["Inbox4A7E", "Arn"]}}
+    resources = {"Link": {"Type": "AWS::SNS::Subscription", "Properties": subscription},
+                 "Inbox4A7E": QUEUE, "News": {"Type": "AWS::SNS::Topic"}}
+    (cmq.home / "stack.json").write_text(json.dumps({"Resources": resources}, indent="\t"))
+    cmq("with", "--account-id", "123456789012", "--init", shlex.join([sys.executable, str(SCRIPT), "stack.json"]), "--",
+        "sh", "-c", "cmq publish News hello && cmq expect Inbox4A7E --match '== hello'",
+        variables={"PATH": f"{cmq.binary.parent}:{os.environ['PATH']}"})
