@@ -18,6 +18,7 @@
 #include "cli/text.h"
 #include "cmd/commands.h"
 #include "cmd/messages/junit.h"
+#include "cmd/server/init_scripts.h"
 #include "cmd/server/services.h"
 #include "cmd/server/temporary_brokers.h"
 #include "config/files.h"
@@ -56,6 +57,7 @@ struct With final : Command {
     fs::path seed;
     Pairs seed_variables;
     std::optional<std::string> init;
+    std::vector<InitScript> init_scripts;
     std::uint32_t nodes = 1;
     bool keeps = false;
     fs::path data;
@@ -135,8 +137,9 @@ struct With final : Command {
         describe_variables(arguments, seed_variables).goes_with("--seed");
         arguments
             .option("--init", init,
-                    "run this shell command after the seed and before the services; if it fails, "
-                    "so does the run; `cmq reset` does not repeat it")
+                    "run this shell command, or the scripts in this directory, after the seed and "
+                    "before the services; if one fails, so does the run; `cmq reset` does not "
+                    "repeat it")
             .placeholder("COMMAND");
         describe_services(arguments);
         arguments.option("--nodes", nodes, "number of nodes in the cluster")
@@ -176,6 +179,7 @@ struct With final : Command {
         if (words.empty()) return fail(Code::invalid, "which command? cmq with -- COMMAND");
         CMQ_TRY(check_program(words[0]));
         const auto conditions = CMQ_TRY(check_services());
+        if (init) init_scripts = CMQ_TRY(find_init_scripts(*init, context.err));
         if (!data.empty() && nodes > 1)
             return fail(Code::invalid,
                         "--data is for one node; for a cluster that keeps its data: cmq serve "
@@ -248,7 +252,8 @@ struct With final : Command {
         const Descriptor pending(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
         if (!pending.is_open())
             return fail(Code::io, std::string("cannot watch for signals: ") + std::strerror(errno));
-        if (init) CMQ_TRY(run_init(services, variables, pending.get()));
+        for (const auto& script : init_scripts)
+            if (!is_interrupted) CMQ_TRY(run_init(script, services, variables, pending.get()));
         if (!service_commands.empty() && !is_interrupted)
             CMQ_TRY(start_services(services, conditions, variables, signals));
         if (is_interrupted) return exit_code::interrupted;
@@ -260,15 +265,17 @@ struct With final : Command {
         return exit_code::failed;
     }
 
-    /// Runs --init to its end. It prints to standard error, as standard output is the command's.
-    Status run_init(const ServiceGroup& services, const Variables& variables, int signals) {
-        const auto script = CMQ_TRY(start_child({.words = {"/bin/sh", "-c", "exec >&2; " + *init},
-                                                 .variables = variables,
-                                                 .has_watchdog = true}));
+    /// Runs a script to its end. It prints to standard error, as standard output is the command's.
+    Status run_init(const InitScript& given, const ServiceGroup& services,
+                    const Variables& variables, int signals) {
+        const auto script =
+            CMQ_TRY(start_child({.words = {"/bin/sh", "-c", "exec >&2; " + given.command},
+                                 .variables = variables,
+                                 .has_watchdog = true}));
         const auto end = wait_for(*script, signals, services).value_or(ChildEnd{});
         if (is_interrupted || !end.is_good()) script->stop();
         if (is_interrupted || end.is_good()) return {};
-        return fail(Code::io, "--init " + in_quotes(printable(*init)) + ' ' + end.text());
+        return fail(Code::io, "--init " + in_quotes(printable(given.name)) + ' ' + end.text());
     }
 
     /// Returns when all conditions hold, a service has ended, or a signal has come.
