@@ -46,14 +46,32 @@ std::string advice_on_json(std::string_view line, const std::string& command) {
     return "to send " + how + " FILE | " + command + " --lines";
 }
 
+/// Refuses a saved response of SQS's ReceiveMessage, for which the usual advice would send the
+/// whole file as one message. Some SDKs put their metadata before the messages.
+Status check_no_sqs_response(std::string_view line, RecordReader& input,
+                             const std::string& command) {
+    constexpr int lines_max = 50;
+    std::string start(line);
+    for (int count = 0; line == "{" && count < lines_max && input.has_more_now(); ++count)
+        start += trimmed(input.next().value_or(std::nullopt).value_or(""));
+    std::erase(start, ' ');
+    const auto has = [&](std::string_view text) { return start.find(text) != start.npos; };
+    if (!has(R"("Messages":[{)") || !has(R"("Body":)")) return {};
+    return fail(Code::invalid,
+                "this is a response of ReceiveMessage; to send its bodies: "
+                "jq -c '.Messages[] | {body: .Body}' FILE | " +
+                    command + " --ndjson");
+}
+
 }  // namespace
 
-Status check_ndjson_start(std::string_view line, const std::string& command) {
+Status check_ndjson_start(std::string_view line, RecordReader& input, const std::string& command) {
     const auto wrong = [](const std::string& what, const std::string& advice) {
         return fail(Code::invalid,
                     "this is " + what + ", but each line must be one object; " + advice);
     };
     line = trimmed(line);
+    CMQ_TRY(check_no_sqs_response(line, input, command));
     if (line.starts_with(R"({"version":1,"messages":[)"))
         return wrong("the output of -o json", "convert it with: jq -c '.messages[]'");
     const auto advice = advice_on_json(line, command) +
@@ -65,9 +83,10 @@ Status check_ndjson_start(std::string_view line, const std::string& command) {
     return is_array ? wrong("a JSON array", advice) : Status{};
 }
 
-Status check_lines_start(std::string_view line, const std::string& command) {
+Status check_lines_start(std::string_view line, RecordReader& input, const std::string& command) {
     line = trimmed(line);
     if (line != "{" && line != "[") return {};
+    CMQ_TRY(check_no_sqs_response(line, input, command));
     return fail(Code::invalid, "this is indented JSON, whose lines are not messages; " +
                                    advice_on_json(line, command) +
                                    "; to send the lines as they are, add --exact");

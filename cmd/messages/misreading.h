@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "cli/cli.h"
+#include "cli/input.h"
 
 namespace cmq::cmd {
 
@@ -24,11 +25,12 @@ Status check_time_is_quoted(const Context& context, const std::string& option,
                             std::string_view name, const std::string& value);
 
 /// Checks the first line of NDJSON input. The error suggests `command`, such as "cmq send orders".
+/// Only a refusal consumes further lines of `input`.
 /// errors  invalid: the input is one JSON document, not an object on each line.
-Status check_ndjson_start(std::string_view line, const std::string& command);
+Status check_ndjson_start(std::string_view line, RecordReader& input, const std::string& command);
 
 /// Checks the first line of input whose lines are sent as one message each.
 /// errors  invalid: `line` begins indented JSON.
-Status check_lines_start(std::string_view line, const std::string& command);
+Status check_lines_start(std::string_view line, RecordReader& input, const std::string& command);
 
 }  // namespace cmq::cmd

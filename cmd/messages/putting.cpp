@@ -379,12 +379,12 @@ Status Putting::send_stream(Context& context, client::Client& client, Progress::
         }
         if (!*record && number == 1) return find(client);
         if (!*record) return outbox.send_waiting();
-        if (number == 1)
-            if (const auto begun = check_first_record(**record); !begun)
-                return fail(Code::invalid, name_of_input(context.in) + ", line " +
-                                               std::to_string(records.line()) + ": " +
-                                               begun.error().message);
         auto message = position(number, records);
+        if (number == 1)
+            if (const auto begun = check_first_record(**record, records); !begun)
+                return fail(Code::invalid, name_of_input(context.in) + ", line " +
+                                               std::to_string(message.line) + ": " +
+                                               begun.error().message);
         if (const auto filled = fill(context, std::move(**record), message))
             CMQ_TRY(outbox.add(std::move(message)));
         else
@@ -397,10 +397,10 @@ Status Putting::send_stream(Context& context, client::Client& client, Progress::
     }
 }
 
-Status Putting::check_first_record(std::string_view record) const {
+Status Putting::check_first_record(std::string_view record, RecordReader& input) const {
     const auto command = (path == "publish" ? "cmq publish " : "cmq send ") + shell_word(target);
-    if (has_lines && !is_exact) return check_lines_start(record, command);
-    return has_objects ? check_ndjson_start(record, command) : Status{};
+    if (has_lines && !is_exact) return check_lines_start(record, input, command);
+    return has_objects ? check_ndjson_start(record, input, command) : Status{};
 }
 
 OutgoingMessage Putting::position(std::uint64_t number, const RecordReader& records) {

@@ -65,8 +65,9 @@ protected:
     /// Sends each input record. A signal ends the reading; ids of stored messages are printed.
     Status put_stream(Context& context, client::Client& client, Progress::Where where,
                       Outbox& outbox, const Interrupt& interrupt);
-    /// Refuses a `record` that is only the first line of a multi-line JSON document.
-    virtual Status check_first_record(std::string_view record) const;
+    /// Refuses a `record` that is only the first line of a multi-line JSON document. To advise
+    /// on a refusal, it may consume more of `input`.
+    virtual Status check_first_record(std::string_view record, RecordReader& input) const;
     /// Returns a blank message with the record's `number` and line number, for error reports.
     static OutgoingMessage position(std::uint64_t number, const RecordReader& records);
     /// Fills in the body and the send options of `message` from the input `record`. It works in

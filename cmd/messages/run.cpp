@@ -230,7 +230,9 @@ private:
     }
 
     /// Any line may be an argument, even one that looks like the start of a JSON document.
-    Status check_first_record(std::string_view /*record*/) const override { return {}; }
+    Status check_first_record(std::string_view /*record*/, RecordReader& /*input*/) const override {
+        return {};
+    }
 
     Words worker_words(const Context& context) const {
         const auto cores =

@@ -364,7 +364,7 @@ Status Send::read_jobs(const NamedBatch& batch) {
     for (std::uint64_t number = 1;; ++number) {
         auto record = CMQ_TRY(records.next());
         if (!record) break;
-        if (number == 1) CMQ_TRY(check_first_record(*record));
+        if (number == 1) CMQ_TRY(check_first_record(*record, records));
         auto job = position(number, records);
         if (const auto filled = fill(context, std::move(*record), job); !filled)
             return fail_in(has_nuls ? "job " + std::to_string(number)
