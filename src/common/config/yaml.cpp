@@ -154,25 +154,27 @@ public:
     }
     void OnDocumentEnd() override {}
     void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
-        refuse_anchor(mark, anchor);
-        add({Yaml::Kind::nothing, place_of(mark), {}, {}, {}});
+        add({Yaml::Kind::nothing, place_of(mark), {}, {}, {}}, anchor);
     }
-    void OnAlias(const YAML::Mark& mark, YAML::anchor_t) override {
-        wrong(place_of(mark), "aliases are not supported");
-        add({});
+    void OnAlias(const YAML::Mark& mark, YAML::anchor_t anchor) override {
+        const auto found = anchored_.find(anchor);
+        if (found == anchored_.end())
+            stop(place_of(mark), "this alias is inside the value that it stands for");
+        count_copy(found->second, open_.size(), place_of(mark));
+        auto copy = found->second;
+        copy.place = place_of(mark);
+        add(std::move(copy), YAML::NullAnchor);
     }
     void OnScalar(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
                   const std::string& value) override {
-        refuse_anchor(mark, anchor);
         refuse_tag(mark, tag);
-        const auto source =
-            source_.substr(std::min(static_cast<std::size_t>(mark.pos), source_.size()));
+        const auto source = source_.substr(offset_of_value(mark, anchor));
         if (source.starts_with('"') || source.starts_with('\'')) check_closed(mark, source);
         auto text = is_masked_ && !source.empty() ? unmasked(value, source[0]) : value;
         if (source.starts_with('\'')) restore_final_line_feeds(text, source);
         if (scalars_ == Scalars::utf8 && !is_utf8(text)) wrong(place_of(mark), not_utf8_message());
         const auto spelling = spelling_of(text, source);
-        add({Yaml::Kind::scalar, place_of(mark), std::move(text), {}, {}, spelling});
+        add({Yaml::Kind::scalar, place_of(mark), std::move(text), {}, {}, spelling}, anchor);
     }
     void OnSequenceStart(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
                          YAML::EmitterStyle::value style) override {
@@ -186,6 +188,7 @@ public:
     void OnMapEnd() override { end(); }
 
 private:
+    bool takes_anchors() const { return scalars_ == Scalars::utf8; }
     void wrong(Place place, std::string_view what) {
         if (!error) error = wrong_at(name_, place, what);
     }
@@ -202,8 +205,28 @@ private:
                  "this quote is not closed before the next entry; close it, or indent the lines "
                  "that belong to the text");
     }
-    void refuse_anchor(const YAML::Mark& mark, YAML::anchor_t anchor) {
-        if (anchor != 0) wrong(place_of(mark), "anchors are not supported");
+    /// The parser's mark is at the anchor, which comments and line ends may follow.
+    std::size_t offset_of_value(const YAML::Mark& mark, YAML::anchor_t anchor) const {
+        auto at = static_cast<std::size_t>(mark.pos);
+        if (anchor != YAML::NullAnchor && at < source_.size() && source_[at] == '&') {
+            at = source_.find_first_not_of(" \t\n", source_.find_first_of(" \t\n,]}", at));
+            while (at < source_.size() && source_[at] == '#')
+                at = source_.find_first_not_of(" \t\n", source_.find('\n', at));
+        }
+        return std::min(at, source_.size());
+    }
+    /// Checks the limits before `value` is copied into `depth` lists and maps.
+    void count_copy(const Yaml& value, std::size_t depth, Place place) {
+        const bool nests = value.kind == Yaml::Kind::list || value.kind == Yaml::Kind::map;
+        if (nests && depth == yaml_depth_max) stop(place, too_deep());
+        values_ += value.items.size();
+        copied_bytes_ += value.text.size();
+        for (const auto& key : value.keys) copied_bytes_ += key.name.size();
+        if (values_ > yaml_values_max) stop(place, "with its aliases, " + too_many());
+        if (copied_bytes_ > yaml_copied_mebibytes_max << 20)
+            stop(place, "anchors and aliases stand for more than " +
+                            std::to_string(yaml_copied_mebibytes_max) + " MiB of text");
+        for (const auto& item : value.items) count_copy(item, depth + 1, place);
     }
     void refuse_tag(const YAML::Mark& mark, const std::string& tag) {
         if (!tag.empty() && tag != "?" && tag != "!")
@@ -214,24 +237,51 @@ private:
 
     void begin(Yaml::Kind kind, const YAML::Mark& mark, const std::string& tag,
                YAML::anchor_t anchor, YAML::EmitterStyle::value style) {
-        refuse_anchor(mark, anchor);
         refuse_tag(mark, tag);
         if (open_.size() == yaml_depth_max) stop(place_of(mark), too_deep());
         open_.push_back({kind, place_of(mark), {}, {}, {}});
         key_lines_.emplace_back();
-        block_columns_.push_back(style == YAML::EmitterStyle::Flow ? block_columns_.back()
-                                                                   : place_of(mark).column);
+        pending_.push_back({anchor});
+        const auto at = offset_of_value(mark, anchor);
+        block_columns_.push_back(style == YAML::EmitterStyle::Flow
+                                     ? block_columns_.back()
+                                     : static_cast<int>(at - source_.substr(0, at).rfind('\n')));
     }
 
     void end() {
         auto whole = std::move(open_.back());
+        if (const auto key = pending_.back().merge_key) merge(whole, *key);
         open_.pop_back();
         key_lines_.pop_back();
         block_columns_.pop_back();
-        add(std::move(whole));
+        add(std::move(whole), pending_.back().anchor);
+        pending_.pop_back();
     }
 
-    void add(Yaml value) {
+    /// Replaces << by the entries of its maps. The map's own keys win, then those of earlier maps.
+    void merge(Yaml& map, std::size_t key) {
+        auto value = std::move(map.items[key]);
+        map.items.erase(map.items.begin() + static_cast<std::ptrdiff_t>(key));
+        map.keys.erase(map.keys.begin() + static_cast<std::ptrdiff_t>(key));
+        for (auto& other :
+             value.kind == Yaml::Kind::list ? std::span(value.items) : std::span(&value, 1)) {
+            if (other.kind != Yaml::Kind::map)
+                wrong(other.place, "<< needs a map, or a list of maps");
+            for (std::size_t at = 0; at < other.keys.size(); ++at) {
+                if (!key_lines_.back().emplace(other.keys[at].name, 0).second) continue;
+                map.keys.push_back(std::move(other.keys[at]));
+                map.items.push_back(std::move(other.items[at]));
+            }
+        }
+    }
+
+    void add(Yaml value, YAML::anchor_t anchor) {
+        if (anchor != YAML::NullAnchor) {
+            if (!takes_anchors())
+                wrong(value.place, "anchors are not supported in this kind of file");
+            count_copy(value, 0, value.place);
+            anchored_[anchor] = value;
+        }
         if (open_.empty()) {
             root = std::move(value);
             return;
@@ -257,6 +307,8 @@ private:
             !is_new)
             wrong(key.place, "\"" + key.text + "\" stands here a second time (first in line " +
                                  std::to_string(first->second) + ')');
+        if (key.text == "<<" && key.spelling.style == Spelling::Style::plain && takes_anchors())
+            pending_.back().merge_key = map.keys.size();
         map.keys.push_back({key.text, key.place});
     }
 
@@ -267,7 +319,13 @@ private:
     std::vector<Yaml> open_;
     std::vector<std::unordered_map<std::string, int>> key_lines_;  // one for each of open_
     std::vector<int> block_columns_{0};  // of the innermost list or map without brackets
-    std::size_t values_ = 0;
+    struct Pending {
+        YAML::anchor_t anchor;
+        std::optional<std::size_t> merge_key{};  // the index of <<
+    };
+    std::vector<Pending> pending_;                       // one for each of open_
+    std::unordered_map<YAML::anchor_t, Yaml> anchored_;  // the values that are complete
+    std::size_t values_ = 0, copied_bytes_ = 0;
     bool has_document_ = false;
 };
 
@@ -319,7 +377,9 @@ Error syntax_error(const YAML::Exception& exception, std::string_view text, cons
         return wrong_at(name, place, "this escape is half of a surrogate pair, or no character");
     if (what.starts_with(YAML::ErrorMsg::UNKNOWN_ANCHOR) ||
         what == YAML::ErrorMsg::ALIAS_NOT_FOUND || what == YAML::ErrorMsg::CHAR_IN_ALIAS)
-        return wrong_at(name, place, "put quotes around a value that begins with *");
+        return wrong_at(
+            name, place,
+            "put quotes around a value that begins with *; an alias needs an earlier anchor");
     if (what == YAML::ErrorMsg::UNKNOWN_TOKEN || what == YAML::ErrorMsg::CHAR_IN_BLOCK)
         return wrong_at(name, place,
                         what + "; put quotes around a value that begins with @, %, `, > or |");

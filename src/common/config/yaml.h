@@ -1,9 +1,9 @@
 // config/yaml.h: YAML text to a tree that knows its lines; hides yaml-cpp.
 //
-// A careful subset: one document, maps, lists and scalars. Anchors, aliases, tags and duplicate
-// keys are refused. Scalars stay text until the reader of a key converts them, so `010` is never
-// eight and `no` is never false. JSON is part of the subset. The text may have any encoding and
-// line ends that base/text_input.h knows; its limits are in config/yaml_scan.h.
+// A careful subset: one document, maps, lists and scalars. Aliases and merge keys are expanded;
+// tags and duplicate keys are refused. Scalars stay text until the reader of a key converts them,
+// so `010` is never eight and `no` is never false. JSON is part of the subset. The text may have
+// any encoding and line ends that base/text_input.h knows; its limits are in config/yaml_scan.h.
 #pragma once
 
 #include <algorithm>
@@ -51,6 +51,7 @@ struct Yaml {
 };
 
 /// What scalars may hold. Configuration takes any bytes, because paths and keys need not be text.
+/// It takes no anchors or merge keys.
 enum class Scalars { utf8, any_bytes };
 
 /// errors  invalid: "name:line:column: what is wrong".

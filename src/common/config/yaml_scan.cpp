@@ -33,7 +33,7 @@ private:
         } else if (depth_ == 0 && (c == '|' || c == '>')) {
             skip_block_scalar();
         } else if (c == '&' || c == '!') {
-            while (!is_space(at_)) ++at_;
+            while (!is_space(at_) && !(c == '&' && is_one_of(at_, ",]}"))) ++at_;
         } else if (c == '[' || c == '{' || (depth_ > 0 && is_one_of(at_, ",]}"))) {
             take_flow_indicator(c);
         } else if (c == '\n') {

@@ -13,6 +13,8 @@ namespace cmq::config {
 
 inline constexpr std::size_t yaml_depth_max = 64;
 inline constexpr std::size_t yaml_values_max = 500'000;
+/// The most text that anchors and aliases may copy. Their values count towards yaml_values_max.
+inline constexpr std::size_t yaml_copied_mebibytes_max = 16;
 
 /// The offset in the text of the first problem of each kind; nothing if there is no such problem.
 struct YamlScan {

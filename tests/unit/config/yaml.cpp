@@ -59,9 +59,14 @@ TEST_SUITE("unit/config") {
         CHECK(complaint("a: b: c\n").find("f:1:") == 0);
     }
 
-    TEST_CASE("anchors, aliases, tags and several documents are refused") {
-        CHECK(complaint("a: &x 1\n").find("anchors") != std::string::npos);
-        CHECK(complaint("a: &x [1]\nb: *x\n").find("anchors") != std::string::npos);
+    TEST_CASE("configuration takes no anchors") {
+        for (const auto* text : {"a: &x 1\n", "a: &x [1]\nb: *x\n"}) {
+            CHECK(complaint(text) == "none");
+            CHECK_FALSE(parse_yaml(text, "f", Scalars::any_bytes));
+        }
+    }
+
+    TEST_CASE("tags and several documents are refused") {
         CHECK(complaint("a: !!binary x\n").find("tag") != std::string::npos);
         CHECK(complaint("? [a]\n: b\n").find("a key must be a word") != std::string::npos);
         CHECK(complaint("a: 1\n---\nb: 2\n").find("one document") != std::string::npos);
