@@ -19,6 +19,7 @@
 #include "cli/webhook.h"
 #include "client/answer.h"
 #include "client/attributes.h"
+#include "config/lookalikes.h"
 #include "config/yaml.h"
 #include "flow/inspect/observing.h"
 #include "net/addresses.h"
@@ -324,10 +325,22 @@ private:
         const auto of_queue = " of \"" + queue.name + '"';
         if (broker::is_fifo_name(queue.name) ? queue.fifo.has_value() : !is_new)
             CMQ_TRY(check_fixed(queue.place, "fifo" + of_queue, queue.fifo, before.fifo));
-        if (is_new) return {};
+        if (is_new) return check_fifo_name(queue);
         CMQ_TRY(
             check_fixed(queue.place, "priorities" + of_queue, queue.priorities, before.priorities));
         return check_fixed(queue.place, "fair" + of_queue, queue.fair, before.fair);
+    }
+
+    /// SQS clients recognize a FIFO queue only by its name.
+    Status check_fifo_name(const QueueWish& queue) const {
+        if (!queue.has_amazon_rules || queue.fifo != true || broker::is_fifo_name(queue.name))
+            return {};
+        const auto what = "FIFO queue " + in_quotes(queue.name) +
+                          " looks like a standard queue to SQS clients; name it " +
+                          in_quotes(queue.name + ".fifo");
+        if (context_.options.refuses_hidden_fifo) return wanted_.wrong(queue.place, what);
+        config::warn_at(wanted_.file, queue.place, what, err_);
+        return {};
     }
 
     Status add(const QueueWish& queue) {
@@ -337,6 +350,8 @@ private:
         auto given = queue.given.changes(is_new || resets_ ? std::optional(usual) : std::nullopt);
         if (!given) return wanted_.wrong(queue.place, given.error());
         auto before = is_new ? new_queue(queue, given->retention) : present->attributes;
+        if (queue.has_zero_timeout) given->visibility_timeout = 0;
+        if (present && present->has_zero_timeout) before.visibility_timeout = 0;
         before.fifo |= broker::is_fifo_name(queue.name);
         CMQ_TRY(check_order(queue, before, is_new));
         const auto policy = present ? present->transactions : std::nullopt;

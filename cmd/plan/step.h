@@ -54,6 +54,8 @@ struct PlanOptions {
     Occasion occasion = Occasion::apply;
     bool may_drop = false;        // whether the user accepts any loss in advance
     bool guards_history = false;  // as Consent::guards_history
+    /// Whether Amazon's rules refuse a new FIFO queue without the suffix .fifo, or only warn.
+    bool refuses_hidden_fifo = true;
 };
 
 /// What `cmq apply` needs to plan its changes: options, a connection and the user's access key.

@@ -297,7 +297,8 @@ struct Apply final : Command {
             "Changing a schedule restarts it and resets its counters.");
         arguments.about(
             "The file is YAML or JSON, with at most 4 MiB, 500,000 values and 64 levels of "
-            "nesting. See cmq-file-formats(5) for the format and the accepted encodings.");
+            "nesting, also once its aliases are expanded. See cmq-file-formats(5) for the format "
+            "and the accepted encodings.");
         arguments.optional("file", file, "YAML file, such as `queues: {orders: {retention: 1d}}`")
             .offers(Offer::file);
         arguments.option("--file", file, "same as FILE").short_name("-f").offers(Offer::file);
@@ -446,7 +447,8 @@ Result<Words> apply_file(Context& context, const Description& wanted, Occasion o
     const bool resets = occasion == Occasion::reset;
     const PlanOptions options{.omitted = resets ? Omitted::reset : Omitted::keep,
                               .occasion = occasion,
-                              .may_drop = resets};
+                              .may_drop = resets,
+                              .refuses_hidden_fifo = wanted.refuses_hidden_fifo && !resets};
     auto plan = CMQ_TRY(make_plan(context, wanted, options));
     CMQ_TRY(check_can_run(plan, options, context.err));
     CMQ_TRY(carry_out(context, plan, occasion));

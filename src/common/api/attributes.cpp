@@ -132,7 +132,7 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
     // Another dead-letter queue makes it a new policy, which does not inherit the rules of SQS.
     if (changes.dead_letters && *changes.dead_letters != attributes.dead_letters)
         attributes.sqs_redrive = false;
-    if (changes.sqs_ranges && changes.visibility_timeout == 0) {
+    if ((changes.sqs_ranges || changes.any_range) && changes.visibility_timeout == 0) {
         attributes.visibility_timeout = 0;
         others.visibility_timeout.reset();
     }
@@ -197,7 +197,7 @@ bool exceeds_cmq_ranges(const AttributeChanges& changes) {
             !cmq_queue_numbers[at].range.takes(*wanted))
             return true;
     }
-    return changes.max_queries == no_query_limit;
+    return changes.max_queries == no_query_limit || changes.visibility_timeout == 0;
 }
 
 std::int64_t query_limit(std::int64_t named, const Attributes& queue) {

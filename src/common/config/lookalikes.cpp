@@ -71,6 +71,7 @@ Status check_items(const Yaml& parent, std::string_view parent_key, std::string_
     for (std::size_t at = 0; at < parent.items.size(); ++at) {
         const auto& item = parent.items[at];
         const auto key = parent.keys.empty() ? parent_key : std::string_view(parent.keys[at].name);
+        if (key == "filter_policy") continue;  // Its keys are the user's, and may be named `tag`.
         if (item.kind != Yaml::Kind::scalar)
             CMQ_TRY(check_items(item, key, file));
         else if (const auto doubt = doubt_about_value(key, item, parent.kind); !doubt.empty())

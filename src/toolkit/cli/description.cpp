@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <map>
+
+#include <nlohmann/json.hpp>
 
 #include "api/cluster.h"
 #include "base/text.h"
@@ -253,8 +256,43 @@ private:
         return {};
     }
 
+    /// Returns a scalar as JSON. Without quotes, it may be a boolean or a number.
+    Result<std::string> json_of_scalar(const Yaml& value) const {
+        const auto text = value.line();
+        const auto quoted = nlohmann::json(text).dump();
+        if (value.spelling.style != config::Spelling::Style::plain) return quoted;
+        if (const auto word = lower(text); word == "true" || word == "false") return word;
+        if (text.find_first_of("+-.0123456789") != 0) return quoted;
+        if (nlohmann::json::accept(text)) return text;
+        auto digits = text;
+        std::erase(digits, '_');
+        char* end = nullptr;
+        (void)std::strtod(digits.c_str(), &end);
+        if (*end != '\0') return quoted;
+        // YAML parsers disagree about 010, +1, 0x1f and 1_000.
+        return all_.wrong(value.place, text +
+                                           " may be a number or a string; write the number as "
+                                           "in JSON, or put quotes around the string");
+    }
+
+    Result<std::string> json_of(const Yaml& value) const {
+        if (value.kind == Yaml::Kind::nothing) return "null";
+        if (value.kind == Yaml::Kind::scalar) return json_of_scalar(value);
+        const bool is_map = value.kind == Yaml::Kind::map;
+        Words parts;
+        for (std::size_t at = 0; at < value.items.size(); ++at) {
+            const auto name = is_map ? nlohmann::json(value.keys[at].name).dump() + ':' : "";
+            parts.push_back(name + CMQ_TRY(json_of(value.items[at])));
+        }
+        return is_map ? '{' + joined(parts, ",") + '}' : '[' + joined(parts, ",") + ']';
+    }
+
     /// Returns the texts of a list, or the one text.
     Result<Words> texts_of(const Yaml::Key& key, const Yaml& value) const {
+        if (key.name == "filter_policy" && value.kind == Yaml::Kind::map) {
+            const auto policy = CMQ_TRY(json_of(value));
+            return Words{policy};
+        }
         // The broker stores these as written, so a block keeps its last line end.
         const bool is_verbatim =
             config::is_body_key(key.name) || key.name == "cron" || key.name == "filter_policy";
@@ -280,6 +318,11 @@ private:
 
 void QueueWish::describe(Arguments& arguments) {
     given.describe(arguments);
+    auto& timeout = *std::ranges::find(arguments.all(), "--visibility-timeout", &Argument::name);
+    timeout.assign = [this, positive = timeout.assign](const std::string& text) {
+        has_zero_timeout = config::parse_seconds(text) == std::chrono::seconds{0};
+        return has_zero_timeout ? Status{} : positive(text);
+    };
     describe_choice(arguments, "--fifo", fifo);
     describe_choice(arguments, "--priorities", priorities);
     describe_choice(arguments, "--fair", fair);

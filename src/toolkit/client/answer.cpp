@@ -567,6 +567,7 @@ Result<QueueDetails> decode_queue_details(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of(answer));
     auto queue = CMQ_TRY(listed_in<QueueDetails>(fields));
     for (const auto& source : queue.sources) queue.dead_letter_sources.push_back(source.second);
+    queue.has_zero_timeout = CMQ_TRY(number(fields, "visibilityTimeout")) == 0;
     return queue;
 }
 

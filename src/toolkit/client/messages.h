@@ -135,6 +135,8 @@ struct QueueList {
 struct QueueDetails : broker::QueueView {
     std::string id;
     std::vector<std::string> dead_letter_sources;  // the names of `sources`
+    /// SQS clients have a visibility timeout of 0. `attributes` has the second that others get.
+    bool has_zero_timeout = false;
 };
 
 /// A message that recurs.

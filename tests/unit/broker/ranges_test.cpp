@@ -46,6 +46,15 @@ TEST_SUITE("unit/broker") {
             }
     }
 
+    TEST_CASE("ranges: a visibility timeout of 0 needs any_range and format 21") {
+        const AttributeChanges zero{.visibility_timeout = 0, .any_range = true};
+        RangesBroker broker(format_20);
+        CHECK(refused(broker.create(zero)) == Reason::format_too_old);
+        REQUIRE(broker.apply(RaiseFormat{format_21, {}}));
+        CHECK(refused(broker.create({.visibility_timeout = 0})) == Reason::out_of_range);
+        CHECK(broker.create(zero));
+    }
+
     TEST_CASE("ranges: a retention is at most ten years, or forever") {
         RangesBroker broker;
         REQUIRE(broker.create({.retention = finite_retention_max, .any_range = true}));

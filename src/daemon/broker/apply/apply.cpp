@@ -134,6 +134,8 @@ bool delays_beyond_retention(const Core& core, const Attributes& attributes,
 bool has_too_new_value(const Core& core, const Attributes& attributes,
                        const AttributeChanges& changes) {
     if (core.format < format_20 && changes.max_queries == no_query_limit) return true;
+    if (core.format < format_21 && changes.visibility_timeout == 0 && !changes.sqs_ranges)
+        return true;
     return core.format < ledger_format &&
            (attributes.max_age > cmq_max_age.most || attributes.max_age == attributes.retention);
 }
