@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include <nlohmann/json.hpp>
+
 #include "api/webhook.h"
 #include "base/text.h"
 #include "cli/attributes.h"
@@ -44,7 +46,8 @@ Pairs with_defaults(Pairs if_absent, const auto& table) {
 }
 
 std::vector<Difference> in_full(const client::QueueDetails& details) {
-    const auto& queue = details.attributes;
+    auto queue = details.attributes;
+    if (details.has_zero_timeout) queue.visibility_timeout = 0;
     Pairs if_absent{{"retry_delay", "0s"}, {"dead_letter", "''"}};
     if (queue.fifo)
         if_absent.insert(if_absent.end(), {{"dedup_by_content", "off"}, {"dedup_by_group", "off"}});
@@ -101,20 +104,62 @@ void write(std::ostream& out, std::size_t depth, const std::string& name,
         out << indent << "  " << one.key << ": " << with_escaped_dollars(one.after) << '\n';
 }
 
-void warn_of_missing_target(Context& context, const client::QueueDetails& queue,
-                            const std::vector<client::QueueName>& all_by_name) {
-    const auto& target = queue.attributes.dead_letters;
-    if (target.empty() ||
-        std::ranges::binary_search(all_by_name, target, {}, &client::QueueName::name))
-        return;
-    context.err << "cmq: warning: queue " << in_quotes(queue.name) << " sends its dead letters to "
-                << in_quotes(target) << ", which does not exist; add it to the file\n";
-}
-
 /// Names something that the export lacks, for its user and for whoever reads the file later.
 void note_omission(Context& context, std::size_t depth, const std::string& text) {
     context.err << "cmq: warning: " << text << '\n';
     context.out << std::string(depth, ' ') << "# " << text << '\n';
+}
+
+/// Writes an entry that a file cannot say as a comment, after the reason `why`.
+void write_as_comment(Context& context, std::size_t depth, const std::string& name,
+                      const std::vector<Difference>& settings, const std::string& why) {
+    note_omission(context, depth, why + "; it is exported as a comment");
+    std::stringstream entry;
+    write(entry, 0, name, settings);
+    for (std::string line; std::getline(entry, line);)
+        context.out << std::string(depth, ' ') << "# " << line << '\n';
+}
+
+/// The queues of a namespace, which other entries name as their targets.
+struct Targets {
+    client::Client& client;
+    const std::vector<client::QueueName>& listed;  // sorted; a key may not see all queues
+
+    bool lack(const std::string& queue) const {
+        if (queue.empty() ||
+            std::ranges::binary_search(listed, queue, {}, &client::QueueName::name))
+            return false;
+        const auto found = client.queue(queue);
+        return !found && found.error().code == Code::not_found;
+    }
+};
+
+std::string missing(const std::string& queue) {
+    return in_quotes(queue) + ", which does not exist";
+}
+
+/// Turns the `settings` of `what` that need the missing dead-letter queue `target` into comments.
+void omit_dead_letters(Context& context, std::size_t depth, const std::string& what,
+                       const std::string& target, std::vector<Difference>& settings) {
+    note_omission(context, depth,
+                  what + " sends its dead letters to " + missing(target) +
+                      "; these settings are exported as comments");
+    const Words keys{"dead_letter", "max_receives", "max_age", "sqs_redrive"};
+    for (auto& one : settings)
+        if (std::ranges::count(keys, one.key) > 0) one.key = "# " + one.key;
+}
+
+/// Returns why a file cannot have the subscription; empty if it can.
+std::string obstacle_to(const client::SubscriptionDetails& details, const Targets& targets) {
+    constexpr std::string_view to_queue = "queue:";
+    if (!details.to.starts_with(to_queue)) return {};
+    // For e-mail, SMS and Lambda, SNS keeps the protocol, and delivers to a queue (amazon/kept.h).
+    const auto kept = nlohmann::json::parse(details.attributes.kept, nullptr, false);
+    if (kept.contains("Protocol") && kept.contains("Endpoint"))
+        return printable("delivers by " + kept["Protocol"].dump() + " to " +
+                         kept["Endpoint"].dump() + ", which a file cannot set");
+    const auto queue = details.to.substr(to_queue.size());
+    return targets.lack(queue) ? "delivers to queue " + missing(queue) : "";
 }
 
 /// The recipe in man/scaling.md runs the command that ends this note.
@@ -148,6 +193,25 @@ void note_omissions(Context& context, const std::string& name,
     note(!details.attributes.redrive_queue.empty(), "a RedrivePolicy" + of_sns);
     note(!details.attributes.retry_delays.empty(), "the retries of a DeliveryPolicy" + of_sns);
     note_pause(context, 6, name, details.attributes.pause);
+}
+
+Status write_subscription(Context& context, const Targets& targets, const std::string& topic,
+                          const std::string& name) {
+    auto details = CMQ_TRY(targets.client.topics().subscription(topic, name));
+    // A webhook from SNS's Subscribe stores the content json, but gets envelopes.
+    const bool is_of_sns = !details.attributes.confirmation.empty();
+    if (is_of_sns && details.content == "json") details.content = "envelope";
+    const bool is_development = is_of_sns && CMQ_TRY(targets.client.admin().is_development());
+    note_omissions(context, topic + '.' + name, details, is_development);
+    const auto what = "subscription " + in_quotes(topic + '.' + name);
+    auto settings = in_full(details);
+    if (const auto& target = details.attributes.dead_letters; targets.lack(target))
+        omit_dead_letters(context, 6, what, target, settings);
+    if (const auto obstacle = obstacle_to(details, targets); !obstacle.empty())
+        write_as_comment(context, 6, name, settings, what + ' ' + obstacle);
+    else
+        write(context.out, 6, name, settings);
+    return {};
 }
 
 void write_keys(Context& context, const broker::KeyList& list) {
@@ -187,12 +251,15 @@ Status write_all(Context& context, client::Client& client) {
     auto topics = CMQ_TRY(client.topics().all(""));
     std::ranges::sort(queues, {}, &client::QueueName::name);
     std::ranges::sort(topics, {}, &client::QueueName::name);
+    const Targets targets{client, queues};
     out << (queues.empty() ? "queues: {}\n" : "queues:\n");
     for (const auto& queue : queues) {
         const auto its = CMQ_TRY(client.queue(queue.name));
-        warn_of_missing_target(context, its, queues);
+        auto settings = in_full(its);
+        if (const auto& target = its.attributes.dead_letters; targets.lack(target))
+            omit_dead_letters(context, 2, "queue " + in_quotes(queue.name), target, settings);
         note_pause(context, 2, queue.name, its.attributes.pause);
-        write(out, 2, queue.name, in_full(its));
+        write(out, 2, queue.name, settings);
     }
     out << (topics.empty() ? "topics: {}\n" : "topics:\n");
     for (const auto& topic : topics) {
@@ -209,15 +276,8 @@ Status write_all(Context& context, client::Client& client) {
                     ", which a file cannot set");
         write(out, 2, topic.name, in_full(topic.name, its), !subscriptions.empty());
         if (!subscriptions.empty()) out << "    subscriptions:\n";
-        for (const auto& one : subscriptions) {
-            auto details = CMQ_TRY(client.topics().subscription(topic.name, one.name));
-            // A webhook from SNS's Subscribe stores the content json, but gets envelopes.
-            const bool is_of_sns = !details.attributes.confirmation.empty();
-            if (is_of_sns && details.content == "json") details.content = "envelope";
-            const bool is_development = is_of_sns && CMQ_TRY(client.admin().is_development());
-            note_omissions(context, topic.name + '.' + one.name, details, is_development);
-            write(out, 6, one.name, in_full(details));
-        }
+        for (const auto& one : subscriptions)
+            CMQ_TRY(write_subscription(context, targets, topic.name, one.name));
     }
     auto schedules = CMQ_TRY(client.schedules());
     std::ranges::sort(schedules, {}, &client::Schedule::name);
@@ -227,7 +287,12 @@ Status write_all(Context& context, client::Client& client) {
             note_omission(context, 2,
                           "schedule " + in_quotes(one.name) +
                               " has a body that only a key with the right peek sees; add body");
-        write(out, 2, one.name, differences({}, schedule_settings(one)));
+        const auto settings = differences({}, schedule_settings(one));
+        if (targets.lack(one.queue))
+            write_as_comment(context, 2, one.name, settings,
+                             "schedule " + in_quotes(one.name) + " sends to " + missing(one.queue));
+        else
+            write(out, 2, one.name, settings);
     }
     return {};
 }
