@@ -310,6 +310,7 @@ Status open_node(store::Files& files, const ServeOptions& asked, LocalBroker& lo
     if (local.keeps_ports) CMQ_TRY(store_ports(files, options, ports));
     for (const auto& queue : asked.queues) CMQ_TRY(local.node->create_queue(queue));
     const auto access = CMQ_TRY(access_for_clients(asked, local, ports.https, ports.http));
+    if (asked.dev) CMQ_TRY(reset_aws_files(access));
     local.served = {access,
                     ports,
                     local.node->id(),

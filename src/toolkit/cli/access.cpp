@@ -1,9 +1,15 @@
 #include "cli/access.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <array>
+#include <cerrno>
 #include <cstdlib>
 #include <ostream>
+#include <system_error>
 
+#include "base/descriptor.h"
 #include "base/text.h"
 #include "config/files.h"
 
@@ -14,7 +20,6 @@ namespace {
 constexpr std::array withheld_variables{"AWS_PROFILE",
                                         "AWS_DEFAULT_PROFILE",
                                         "AWS_CREDENTIAL_FILE",
-                                        "AWS_CREDENTIAL_PROFILES_FILE",
                                         "AWS_ACCESS_KEY",
                                         "AWS_SECRET_KEY",
                                         "AMAZON_ACCESS_KEY_ID",
@@ -31,7 +36,11 @@ constexpr std::array withheld_variables{"AWS_PROFILE",
                                         "AWS_CONTAINER_CREDENTIALS_FULL_URI",
                                         "AWS_CONTAINER_AUTHORIZATION_TOKEN",
                                         "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+                                        "AWS_USE_FIPS_ENDPOINT",
+                                        "AWS_USE_DUALSTACK_ENDPOINT",
                                         "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"};
+
+constexpr auto credentials_name = "aws_credentials", config_name = "aws_config";
 
 bool serves_amazon_clients(const Access& access) {
     return !access.secret_key.empty() && !access.http_endpoint.empty();
@@ -57,13 +66,29 @@ std::vector<std::pair<std::string, std::string>> variables_of(const Access& acce
             all.emplace_back("AWS_ENDPOINT_URL" + service, access.http_endpoint);
         all.emplace_back("AWS_ACCESS_KEY_ID", access.secret_id);
         all.emplace_back("AWS_SECRET_ACCESS_KEY", access.secret_key);
-        for (const auto* name : {"AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE"})
-            all.emplace_back(name, "/dev/null");
+        const auto folder = access.ca_file.parent_path();
+        all.emplace_back("AWS_CONFIG_FILE", folder / config_name);
+        all.emplace_back("AWS_SHARED_CREDENTIALS_FILE", folder / credentials_name);
+        all.emplace_back("AWS_CREDENTIAL_PROFILES_FILE", folder / credentials_name);  // Java v1
+        all.emplace_back("AWS_SDK_LOAD_CONFIG", "1");  // Without it, JavaScript v2 reads ~/.aws.
+        all.emplace_back("AWS_EC2_METADATA_DISABLED", "true");
         for (const auto* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})  // SDKs read one of them
             if (config::environment_value(name).empty()) all.emplace_back(name, aws_region());
     }
     std::erase_if(all, [](const auto& variable) { return variable.second.empty(); });
     return all;
+}
+
+Status reset_aws_files(const Access& access) {
+    for (const auto* name : {credentials_name, config_name}) {
+        const auto file = access.ca_file.parent_path() / name;
+        // Truncating would follow a link to the user's own file. If the file stays, `open` fails.
+        ::unlink(file.c_str());
+        const Descriptor empty(::open(file.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+        if (!empty.is_open())
+            return fail(Code::io, file.string() + ": " + std::generic_category().message(errno));
+    }
+    return {};
 }
 
 void unset_amazon_credentials() {

@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/result.h"
+
 namespace cmq::cmd {
 
 /// The endpoints and credentials by which clients reach a broker. An empty field is unknown.
@@ -28,6 +30,11 @@ std::string aws_region();
 /// `secret_key` is set, the AWS SDK variables are included. They replace the caller's key, files
 /// and endpoints, so that a test cannot reach Amazon with them. Only a region is not overridden.
 std::vector<std::pair<std::string, std::string>> variables_of(const Access& access);
+
+/// Creates the files that `variables_of` names in place of the caller's AWS credentials and
+/// configuration, or empties them. They are private, and lie beside a development broker's CA file.
+/// errors  io.
+Status reset_aws_files(const Access& access);
 
 /// Removes Amazon's profiles, tokens, roles and container credentials from this process's
 /// environment, so that its children do not inherit them.

@@ -2,9 +2,11 @@
 
 import re
 import sys
+from pathlib import Path
 
 import pytest
 
+from broker import Broker
 from needs import need_modules
 from process import ROOT, Command
 
@@ -12,9 +14,10 @@ CLOSED = "http://127.0.0.1:1"
 WITHHELD = ["AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN", "AWS_SECRET_KEY",
             "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
             "AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_AUTHORIZATION_TOKEN",
-            "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"]
+            "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "AWS_USE_FIPS_ENDPOINT", "AWS_USE_DUALSTACK_ENDPOINT"]
 KEY = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]
-FILES = ["AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE"]
+FILES = ["AWS_SHARED_CREDENTIALS_FILE", "AWS_CREDENTIAL_PROFILES_FILE", "AWS_CONFIG_FILE"]
+SWITCHES = {"AWS_SDK_LOAD_CONFIG": "1", "AWS_EC2_METADATA_DISABLED": "true"}
 ENDPOINTS = [f"AWS_ENDPOINT_URL{service}" for service in ("", "_SQS", "_SNS", "_STS")]
 WAYS = {
     "command": '"$0" with -- env',
@@ -46,13 +49,14 @@ def profiles(cmq: Command) -> None:
 
 @pytest.mark.parametrize("way", WAYS)
 def test_the_settings_of_the_caller_are_replaced(cmq: Command, way: str) -> None:
-    own = dict.fromkeys(WITHHELD + KEY + FILES, "made-up") | dict.fromkeys(ENDPOINTS, CLOSED)
+    own = dict.fromkeys(WITHHELD + KEY + FILES + [*SWITCHES], "made-up") | dict.fromkeys(ENDPOINTS, CLOSED)
     own |= {"AWS_REGION": "eu-west-1", "AWS_ENDPOINT_URL_S3": CLOSED}
     printed = cmq.execute("sh", "-ec", WAYS[way], cmq.binary, variables=own).stdout
     seen = dict(line.split("=", 1) for line in printed.splitlines())
     assert "made-up" not in printed and not seen.keys() & WITHHELD
     assert [seen[name] for name in KEY] == [seen["CMQ_SECRET_ID"], seen["CMQ_SECRET_KEY"]]
-    assert {seen[name] for name in FILES} == {"/dev/null"}
+    assert {Path(seen[name]).parent for name in FILES} == {Path(seen["CMQ_CA_FILE"]).parent}
+    assert SWITCHES.items() <= seen.items()
     assert {seen[name] for name in ENDPOINTS} == {seen["CMQ_HTTP_ENDPOINT"]}
     assert [seen["AWS_REGION"], seen["AWS_DEFAULT_REGION"]] == ["eu-west-1"] * 2
     assert seen["AWS_ENDPOINT_URL_S3"] == CLOSED
@@ -69,7 +73,34 @@ def test_boto3_finds_only_the_key_of_the_broker(cmq: Command, profiles: None) ->
 def test_the_manual_passes_a_profile_on_purpose(cmq: Command, profiles: None) -> None:
     page = (ROOT / "man/sqs-reference.md").read_text()
     words = re.search(r"(?s)\ncmq (with -- env -u .*?) pytest\n", page)[1].replace("\\", "").split()
-    assert cmq(*words, sys.executable, "-c", SHOW_KEY) == "staging-id\n"
+    assert not {line.split("=")[0] for line in cmq(*words, "env").splitlines()} & {*KEY, *FILES, *SWITCHES}
+    assert cmq(*words, "AWS_EC2_METADATA_DISABLED=true", sys.executable, "-c", SHOW_KEY) == "staging-id\n"
+
+
+def test_a_profile_that_an_init_script_writes_is_found(cmq: Command, profiles: None) -> None:
+    init = r"""printf '[local]\naws_access_key_id=a\naws_secret_access_key=b\n' >> "$AWS_SHARED_CREDENTIALS_FILE" """
+    named = SHOW_KEY.replace("Session()", "Session(profile_name='local')")
+    assert cmq("with", "--init", init, "--", sys.executable, "-c", named) == "a\n"
+
+
+def test_the_files_are_private_emptied_at_a_start_and_in_no_backup(cmq: Command) -> None:
+    broker = Broker(cmq).use()
+    again = ["serve", "--dev", "--data", broker.data]
+    printed = cmq(*again, "--background", "--if-not-running", "--print-env")
+    files = {Path(re.search(f"export {name}='?([^'\n]+)", printed)[1]) for name in FILES}
+    assert [(file.stat().st_mode & 0o777, file.read_text()) for file in files] == [(0o600, "")] * 2
+    for file in files:
+        file.write_text("confidential")
+    cmq(*again, "--background", "--if-not-running")
+    cmq("backup", "saved")
+    saved = [file for file in (cmq.home / "saved").rglob("*") if file.is_file()]
+    assert saved and not any(b"confidential" in file.read_bytes() for file in saved)
+    assert {file.read_text() for file in files} == {"confidential"}
+    broker.stop()
+    own = min(files).rename(cmq.home / "own")
+    min(files).symlink_to(own)
+    broker.start().ready()
+    assert {file.read_text() for file in files} == {""} and own.read_text() == "confidential"
 
 
 def test_another_service_fails_at_the_broker(cmq: Command, profiles: None) -> None:
