@@ -151,6 +151,22 @@ Result<tcp::socket> hold_port(asio::io_context& loop, const std::string& address
     return socket;
 }
 
+/// Binds `port` if no socket has it, so that a listener can bind it too, but no other call can.
+/// That takes two binds, because gVisor ignores SO_REUSEADDR if it is set after `bind`.
+Result<tcp::socket> reserve_port(asio::io_context& loop, const std::string& address,
+                                 std::uint16_t port) {
+    // The UDP port of the same number is a lock that keeps other calls out between the binds.
+    boost::system::error_code failure;
+    const asio::ip::udp::endpoint endpoint(asio::ip::make_address(address), port);
+    asio::ip::udp::socket lock(loop);
+    lock.open(endpoint.protocol(), failure);
+    if (!failure) lock.bind(endpoint, failure);
+    // Where a sandbox forbids UDP, a rare collision is better than no port.
+    if (failure == asio::error::address_in_use) return fail(Code::busy, failure.message());
+    CMQ_TRY(hold_port(loop, address, port, false));
+    return hold_port(loop, address, port, true);
+}
+
 /// The ports below those that the system gives to outgoing connections: one of these could take a
 /// port while the program that listens there is down.
 std::uint16_t draw_port() {
@@ -179,14 +195,10 @@ Result<std::vector<std::uint16_t>> free_ports(const std::string& listen, std::si
     for (int tries_left = 1'000; ports.size() < count; --tries_left) {
         if (tries_left == 0) return fail(Code::io, listen + ": no free port");
         const auto port = draw_port();
-        auto held = hold_port(loop, addresses.front(), port, false);
+        auto held = reserve_port(loop, addresses.front(), port);
         if (!held && held.error().code != Code::busy)
             return fail(Code::io, listen + ": no free port: " + held.error().message);
-        if (!held) continue;
-        // From here on a listener can bind the port, but another `free_ports` cannot: it does not
-        // set SO_REUSEADDR.
-        held->set_option(tcp::socket::reuse_address(true));
-        if (!CMQ_TRY(is_free_port(listen, port))) continue;
+        if (!held || !CMQ_TRY(is_free_port(listen, port))) continue;
         reserved.push_back(*std::move(held));
         ports.push_back(port);
     }

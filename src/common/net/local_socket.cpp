@@ -11,6 +11,7 @@
 #include <sstream>
 
 #include "base/hash.h"
+#include "net/peer_user.h"
 
 namespace cmq::net {
 namespace {
@@ -32,13 +33,26 @@ bool call_at(int (*call)(int, const sockaddr*, socklen_t), const Descriptor& soc
     return call(socket.get(), reinterpret_cast<const sockaddr*>(&address), size) == 0;
 }
 
+std::optional<ucred> peer_of(int socket) {
+    ucred peer{};
+    socklen_t size = sizeof peer;
+    if (::getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return {};
+    return peer;
+}
+
+/// Returns whether the system names the caller as the peer of every socket, as gVisor does.
+bool reports_caller_as_peer() {
+    const Descriptor unconnected(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    const auto peer = peer_of(unconnected.get());
+    return !peer || peer->pid == ::getpid();
+}
+
 }  // namespace
 
 bool has_own_peer(int socket) {
-    ucred peer{};
-    socklen_t size = sizeof peer;
-    return ::getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
-           peer.uid == ::geteuid();
+    const auto peer = peer_of(socket);
+    if (!peer || peer->uid != ::geteuid() || is_unmapped_user(peer->uid)) return false;
+    return peer->pid != ::getpid() || !reports_caller_as_peer();
 }
 
 std::optional<std::string> local_socket_name(const std::string& url,

@@ -3,13 +3,15 @@
 
 #include <sys/types.h>
 
-#include <optional>
+#include "base/client_user.h"
 
 namespace cmq::net {
 
-/// Returns the owner of the peer's socket of the TCP connection `socket`. Returns nothing if the
-/// peer has closed that socket, if it is not in this network namespace, or if the kernel lacks
-/// sock_diag(7). Never blocks.
-std::optional<uid_t> peer_user_of(int socket);
+/// Returns who owns the peer's socket of the TCP connection `socket`. Asks sock_diag(7), or where
+/// that is missing, as under gVisor and QEMU's user mode, reads /proc/net/tcp and tcp6.
+ClientUser peer_user_of(int socket);
+
+/// Returns whether `user` stands for every user that this user namespace does not map.
+bool is_unmapped_user(uid_t user);
 
 }  // namespace cmq::net

@@ -43,14 +43,26 @@ bool names_own_host(const Request& request, const Options& options) {
 }
 
 bool is_from_other_user(const Request& request, const Options& options) {
-    return options.own_user_only && !(request.is_own_user && request.is_own_user());
+    return options.own_user_only && !(request.user && request.user() == ClientUser::own);
+}
+
+std::string advice_for_other_user(const Request& request) {
+    const bool is_unknown = request.user && request.user() == ClientUser::unknown;
+    const std::string cause =
+        is_unknown ? "This system cannot tell which user sent the request, so the broker needs its "
+                     "key. Set"
+                   : "Only the user who runs this development broker may do without its key. Run "
+                     "the client as that user, or set";
+    return cause +
+           " AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the broker's key. A broker of cmq "
+           "serve --dev admits all users with --listen localhost.";
 }
 
 Checked<void> check_unsigned(const Request& request, const Options& options) {
     if (options.development_key.empty())
         return refuse(errors::no_signature, "The request must be signed with Signature Version 4.");
     if (is_from_other_user(request, options))
-        return refuse(errors::no_signature, std::string(other_user_advice));
+        return refuse(errors::no_signature, advice_for_other_user(request));
     if (is_from_foreign_page(request, options))
         return refuse(errors::no_signature,
                       "A request from a browser must be signed, unless the broker allows its "

@@ -23,10 +23,7 @@ bool names_own_host(const Request& request, const Options& options);
 /// Returns whether `request` needs a valid signature because of the user who sent it.
 bool is_from_other_user(const Request& request, const Options& options);
 /// Tells such a user how to reach the broker.
-inline constexpr std::string_view other_user_advice =
-    "Only the user who runs this development broker may do without its key. Run the client as that "
-    "user, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the broker's key. A broker of cmq "
-    "serve --dev admits all users with --listen localhost.";
+std::string advice_for_other_user(const Request& request);
 
 /// Checks whether a request without a signature may be served. Fails if the broker does not run in
 /// development mode (--dev), or if another user or an untrusted web page may have sent it.

@@ -27,6 +27,7 @@
 #include <vector>
 
 #include "auth/verify.h"
+#include "base/client_user.h"
 #include "base/header_fields.h"
 #include "base/result.h"
 #include "broker/command.h"
@@ -40,8 +41,8 @@ struct Request {
     std::string_view method, path, query, body;  // raw
     const HeaderFields& headers;
     bool secure = false;
-    /// Returns whether the broker's own user or root sent the request. Null: that is unknown.
-    std::function<bool()> is_own_user{};
+    /// Returns which user of the machine sent the request. Null counts as another user.
+    std::function<ClientUser()> user{};
 
     std::string_view header(std::string_view name) const { return headers.find(name); }
 };

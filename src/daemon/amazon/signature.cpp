@@ -219,7 +219,7 @@ Checked<auth::Caller> verify(Claim claim, const Request& request, const auth::Pa
                            !may_come_from_web_page(claim, request, options);
     auto known = credentials.share(claim.key_id);
     if (!known && takes_any) known = credentials.share(options.development_key);
-    if (!known && is_other_user) return refuse(errors::unknown_key, std::string(other_user_advice));
+    if (!known && is_other_user) return refuse(errors::unknown_key, advice_for_other_user(request));
     // The text goes to logs, and an unknown id may be a secret.
     if (!known)
         return refuse(errors::unknown_key,

@@ -88,7 +88,7 @@ private:
 void AmazonApi::Visit::begin(net::Request&& request) {
     using enum protocol::Fault::Kind;
     auto seen = amazon_request_of(request);
-    if (api_.options_.own_user_only) seen.is_own_user = [this] { return answer_->is_own_user(); };
+    if (api_.options_.own_user_only) seen.user = [this] { return answer_->user(); };
     auto turn =
         conversation_.begin(seen, *api_.keyring_.table(), api_.options_, service_.clock.wall());
     cors_fields_ = amazon::cors_fields(seen, api_.options_);

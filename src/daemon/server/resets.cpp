@@ -44,18 +44,20 @@ bool is_signed_by_operator(const net::Request& request, const auth::Credentials&
 
 bool Resets::add(const net::Request& request, net::Responder answer, const amazon::Options& options,
                  const auth::Credentials& keys, Stamp now) {
-    const auto counts_as_own_user = [&] {
-        return answer.is_own_user() ||
-               is_signed_by_operator(request, keys, now, options.timestamp_window);
+    const auto user = [&] {
+        const bool has_key = is_signed_by_operator(request, keys, now, options.timestamp_window);
+        return has_key ? ClientUser::own : answer.user();
     };
-    const amazon::Request seen{request.method,  request.path,   request.query,     request.body,
-                               request.headers, request.secure, counts_as_own_user};
+    const amazon::Request seen{request.method,  request.path,   request.query, request.body,
+                               request.headers, request.secure, user};
     if (amazon::is_from_other_user(seen, options)) {
-        answer.send(reset_response(403,
-                                   "only the user who runs this broker may send this request; run "
-                                   "the client as that user, or run cmq reset with the broker's "
-                                   "key; a broker of cmq serve --dev admits all users with "
-                                   "--listen localhost"));
+        const std::string cause = answer.user() == ClientUser::unknown
+                                      ? "this system cannot tell which user sent the request;"
+                                      : "only the user who runs this broker may send this request; "
+                                        "run the client as that user, or";
+        answer.send(reset_response(
+            403, cause + " run cmq reset with the broker's key; a broker of "
+                         "cmq serve --dev admits all users with --listen localhost"));
         return false;
     }
     if (!amazon::check_unsigned(seen, options)) {

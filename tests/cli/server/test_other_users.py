@@ -7,13 +7,15 @@ import os
 import signal
 import socket
 import sys
+import tempfile
 from collections.abc import Iterator
+from pathlib import Path
 from urllib.parse import urlencode
 
 import pytest
 
 from broker import Broker
-from needs import need, need_modules, need_tools, strace
+from needs import need, need_modules, need_to_run, need_tools, preloading, strace
 from process import Command
 from waiting import TIMEOUT, wait_until
 
@@ -27,6 +29,19 @@ AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-group
 def is_root() -> None:
     need(os.geteuid() == ROOT_USER, "root")
     need_tools("setpriv")
+
+
+@pytest.fixture(scope="module")
+def sandbox() -> Iterator[dict[str, str]]:
+    """The variables that take sock_diag away from a program of any user."""
+    with tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o755)
+        yield preloading("sandbox", Path(folder))
+
+
+@pytest.fixture(params=["sock_diag", "proc"])
+def system(request: pytest.FixtureRequest, sandbox: dict[str, str]) -> dict[str, str]:
+    return sandbox if request.param == "proc" else {}
 
 
 @contextlib.contextmanager
@@ -118,14 +133,43 @@ def test_a_token_url_stays_open(cmq: Command, broker: Broker) -> None:
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1", "::ffff:127.0.0.1"])
-def test_the_own_user_and_root_need_no_key(cmq: Command, host: str) -> None:
+def test_the_own_user_and_root_need_no_key(cmq: Command, host: str, system: dict[str, str]) -> None:
     need(host == "127.0.0.1" or os.path.exists("/proc/net/if_inet6"), "IPv6")
     owner = public_copy(cmq)
     os.chown(owner.home, OWNER, OWNER)
-    broker = Broker(owner, launcher=["setpriv", f"--reuid={OWNER}", f"--regid={OWNER}", "--clear-groups"]).ready()
+    as_owner = ["setpriv", f"--reuid={OWNER}", f"--regid={OWNER}", "--clear-groups"]
+    broker = Broker(owner, launcher=as_owner, variables=system).ready()
     for user, status in (OWNER, 200), (ROOT_USER, 200), (NOBODY, 403):
         with connected(user, broker.ports["http"], host) as client:
             assert [ask(client, LIST)[0], ask(client, LIST)[0], ask(client, "/_cmq/reset", "")[0]] == [status] * 3
+
+
+def test_a_system_that_cannot_tell_says_so(cmq: Command, sandbox: dict[str, str]) -> None:
+    broker = Broker(cmq, variables=sandbox | {"NO_PROC_NET": "1"}).use()
+    for headers in {}, {"Authorization": made_up("test")}:
+        status, text = ask_as(ROOT_USER, broker, LIST, **headers)
+        assert status == 403 and "cannot tell" in text and "AWS_ACCESS_KEY_ID" in text
+    status, text = ask_as(ROOT_USER, broker, "/_cmq/reset", "")
+    assert status == 403 and "cannot tell" in text
+    cmq("reset")
+
+
+def test_the_user_nobody_is_trusted_outside_a_user_namespace(cmq: Command, system: dict[str, str]) -> None:
+    owner = public_copy(cmq)
+    os.chown(owner.home, NOBODY, NOBODY)
+    broker = Broker(owner, launcher=AS_NOBODY, variables=system).ready()
+    assert [ask_as(user, broker, LIST)[0] for user in (NOBODY, OWNER)] == [200, 403]
+
+
+def test_an_unmapped_user_is_not_taken_for_nobody(cmq: Command, system: dict[str, str]) -> None:
+    as_nobody = ["unshare", f"--map-user={NOBODY}", f"--map-group={NOBODY}"]
+    need_to_run([*as_nobody, "true"], "user namespaces")
+    broker = Broker(cmq, launcher=as_nobody, variables=system).use()
+    status, text = ask_as(OWNER, broker, LIST)
+    assert status == 403 and "cannot tell" in text
+    cmq("queue", "create", "q")
+    client, = (one["client"] for one in cmq.json("audit")["records"] if one["target"] == "q")
+    assert not client.endswith(":0")  # Port 0 is the Unix socket.
 
 
 def test_a_named_listener_admits_everybody(cmq: Command) -> None:
@@ -133,7 +177,8 @@ def test_a_named_listener_admits_everybody(cmq: Command) -> None:
     assert [ask_as(NOBODY, broker, LIST)[0], ask_as(NOBODY, broker, "/_cmq/reset", "")[0]] == [200, 200]
 
 
-def test_a_closed_socket_is_not_taken_for_roots(cmq: Command, broker: Broker) -> None:
+def test_a_closed_socket_is_not_taken_for_roots(cmq: Command, system: dict[str, str]) -> None:
+    broker = Broker(cmq, variables=system).use()
     broker.process.send_signal(signal.SIGSTOP)
     os.waitpid(broker.process.pid, os.WUNTRACED)
     with connected(NOBODY, broker.ports["http"]) as client:
@@ -154,7 +199,7 @@ def test_the_kernel_is_asked_once_for_a_connection_that_needs_it(cmq: Command) -
         assert trace.read_text().count("NETLINK_SOCK_DIAG") == 1
 
 
-def test_the_runtime_api_serves_only_the_workers_user(cmq: Command, broker: Broker) -> None:
+def test_the_runtime_api_serves_only_the_workers_user(cmq: Command, broker: Broker, system: dict[str, str]) -> None:
     need_tools("curl")
     cmq("queue", "create", "q")
     cmq("send", "q", "confidential")
@@ -164,7 +209,7 @@ def test_the_runtime_api_serves_only_the_workers_user(cmq: Command, broker: Brok
         id=$(curl -qs -o own -D - $api/next | tr -d '\\r' | sed -n 's/^Lambda-Runtime-Aws-Request-Id: //p')
         curl -qs -d null $api/$id/response
         curl -qs $api/next""")
-    cmq("receive", "q", "--runtime", "lambda", "--", "sh", "bootstrap")
+    cmq("receive", "q", "--runtime", "lambda", "--", "sh", "bootstrap", variables=system)
     refused = (cmq.home / "other").read_text()
     assert refused.endswith("\n403") and "confidential" not in refused
     assert "confidential" in (cmq.home / "own").read_text()

@@ -362,14 +362,13 @@ void Connection::hand_over(Request request) {
     listener_->handle(std::move(request), Responder(std::move(pending)));
 }
 
-bool Connection::is_own_user() {
-    if (guest_.is_local) return true;  // Acceptor::pass_on has checked that.
+ClientUser Connection::user() {
+    if (guest_.is_local) return ClientUser::own;  // Acceptor::pass_on has checked that.
     if (!has_asked_user_ && !closed_) {
-        const auto user = peer_user_of(guest_.descriptor);
-        is_own_user_ = user && (*user == ::geteuid() || *user == 0);
+        user_ = peer_user_of(guest_.descriptor);
         has_asked_user_ = true;
     }
-    return is_own_user_;
+    return user_;
 }
 
 void Connection::refuse(int status, std::string what) {

@@ -33,7 +33,7 @@ public:
     std::shared_ptr<Share> share() const { return share_.lock(); }  // null: its loop ends
     bool hands_over() const { return processing_; }  // a request, at this moment; on the loop
 
-    bool is_own_user();  // See Responder::is_own_user.
+    ClientUser user();  // See Responder::user.
 
     void complete(Pending& pending, Response&& response, Pending::Written&& written);
     /// Sends a packet that answers no request. Not for HTTP, where responses are matched by their
@@ -119,7 +119,7 @@ private:
     bool lingering_ : 1 = false;   // all is answered; the rest is read and dropped
     bool is_delayed_ : 1 = false;  // by Limits::denials_per_second, until the next check_deadline
     bool has_asked_user_ : 1 = false;
-    bool is_own_user_ : 1 = false;  // valid if `has_asked_user_`
+    ClientUser user_ : 2 = ClientUser::other;  // valid if `has_asked_user_`
 };
 
 /// Adds `connection` to `holders`. When its turn comes it is closed, unless `turn`, which is one of

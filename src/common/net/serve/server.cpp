@@ -51,9 +51,9 @@ bool Responder::post(Callback<void()>&& task) const {
 
 void Responder::pause_connection() const { pending_->pauses = true; }
 
-bool Responder::is_own_user() const {
+ClientUser Responder::user() const {
     const auto connection = pending_->connection.lock();
-    return connection && connection->is_own_user();
+    return connection ? connection->user() : ClientUser::other;
 }
 
 void Responder::cut() const {

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/callback.h"
+#include "base/client_user.h"
 #include "base/result.h"
 #include "net/budget.h"
 #include "net/client_types.h"
@@ -45,9 +46,9 @@ public:
     /// in the handler of an HTTP request whose answer is large and comes later: only answers that
     /// exist count as unread.
     void pause_connection() const;
-    /// Returns whether the client is a process of our own user or of root, on this machine. Call it
-    /// in the handler. Only the first call for a connection asks the kernel.
-    bool is_own_user() const;
+    /// Returns which user of this machine the client runs as. Call it in the handler. Only the
+    /// first call for a connection asks the kernel.
+    ClientUser user() const;
     /// Ends the connection without an answer, as if it had been lost on the way.
     void cut() const;
     /// Sends the client a packet that answers no request. Also works after the answer.

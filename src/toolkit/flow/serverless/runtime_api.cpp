@@ -108,9 +108,11 @@ Result<Variables> RuntimeApi::listen() {
     options.limits.body_bytes = options.limits.header_bytes = lambda_response_bytes_max;
     options.limits.idle_time = std::chrono::years{1};
     const auto take = [this](net::Request request, net::Responder responder) {
-        if (!responder.is_own_user()) {
-            responder.send(runtime_refusal(403, "Forbidden",
-                                           "run the function as the same user as the worker"));
+        if (const auto user = responder.user(); user != ClientUser::own) {
+            const auto* cause = user == ClientUser::other
+                                    ? "run the function as the same user as the worker"
+                                    : "this system cannot tell which user sent the request";
+            responder.send(runtime_refusal(403, "Forbidden", cause));
             return;
         }
         if (is_from_web_page(request)) {
