@@ -40,11 +40,12 @@ Status take_condition(Expectation& expectation, const std::string& text) {
     return {};
 }
 
-Status take_pointer(Expectation& expectation, const std::string& text) {
+Status take_pointer(std::string Expectation::*member, Expectation& expectation,
+                    const std::string& text) {
     if (!text.starts_with('/') || !expect::is_pointer(text))
         return fail(Code::invalid,
                     in_quotes(text) + " is not a JSON pointer; the value \"seq\" is /seq");
-    expectation.order_by = text;
+    expectation.*member = text;
     return {};
 }
 
@@ -85,25 +86,30 @@ Assign to(bool Expectation::*member) {
         return {};
     };
 }
+Assign to_pointer(std::string Expectation::*member) {
+    return std::bind_front(take_pointer, member);
+}
 
 /// What a file may say of an expectation: the names of the options, with _.
 const std::map<std::string, Assign>& fields() {
-    static const std::map<std::string, Assign> all{{"name", to(&Expectation::name)},
-                                                   {"queue", to(&Expectation::queue)},
-                                                   {"topic", to(&Expectation::topic)},
-                                                   {"tag", to(&Expectation::tags)},
-                                                   {"binding_key", to(&Expectation::bindings)},
-                                                   {"count", to(&Expectation::count)},
-                                                   {"exactly", to(&Expectation::exactly)},
-                                                   {"match", take_condition},
-                                                   {"order_by", take_pointer},
-                                                   {"unique_by", take_unique},
-                                                   {"ends_empty", to(&Expectation::ends_empty)},
-                                                   {"none", to(&Expectation::is_none)},
-                                                   {"no_extra", to(&Expectation::no_extra)},
-                                                   {"advance", take_advance},
-                                                   {"within", take_within},
-                                                   {"settle", to(&Expectation::settle)}};
+    static const std::map<std::string, Assign> all{
+        {"name", to(&Expectation::name)},
+        {"queue", to(&Expectation::queue)},
+        {"topic", to(&Expectation::topic)},
+        {"tag", to(&Expectation::tags)},
+        {"binding_key", to(&Expectation::bindings)},
+        {"count", to(&Expectation::count)},
+        {"exactly", to(&Expectation::exactly)},
+        {"match", take_condition},
+        {"order_by", to_pointer(&Expectation::order_by)},
+        {"order_per", to_pointer(&Expectation::order_per)},
+        {"unique_by", take_unique},
+        {"ends_empty", to(&Expectation::ends_empty)},
+        {"none", to(&Expectation::is_none)},
+        {"no_extra", to(&Expectation::no_extra)},
+        {"advance", take_advance},
+        {"within", take_within},
+        {"settle", to(&Expectation::settle)}};
     return all;
 }
 
@@ -134,6 +140,8 @@ Status check_place(Expectation& expectation) {
         return fail(Code::invalid, "none and unique values cannot both be expected");
     if (expectation.is_none && !expectation.order_by.empty())
         return fail(Code::invalid, "none and an order cannot both be expected");
+    if (!expectation.order_per.empty() && expectation.order_by.empty())
+        return fail(Code::invalid, "--order-per needs --order-by, or order_by in a file");
     // With `no_extra`, other messages are forbidden, too, which `none` cannot say.
     if (expectation.exactly == 0 && expectation.no_extra) expectation.count = 0;
     if (expectation.exactly == 0 && !expectation.no_extra) expectation.is_none = true;
@@ -263,7 +271,7 @@ struct Expect final : Command {
     static void describe_headings(Arguments& arguments) {
         arguments.heading("Expected messages",
                           {"--count", "--exactly", "--match", "--none", "--no-extra", "--order-by",
-                           "--unique-by", "--consume"});
+                           "--order-per", "--unique-by", "--consume"});
         arguments.heading("Topics", {"--topic", "--tag", "--binding-key"});
         arguments.heading("Time", {"--within", "--settle", "--advance", "--ignore"});
         arguments.heading("Strict mode",
@@ -318,7 +326,13 @@ struct Expect final : Command {
             .option("--order-by", given.order_by,
                     "require messages to arrive in the order of this value")
             .placeholder("/POINTER")
-            .assign = [this](const std::string& text) { return take_pointer(given, text); };
+            .assign = std::bind_front(take_pointer, &Expectation::order_by, std::ref(given));
+        arguments
+            .option(
+                "--order-per", given.order_per,
+                "apply --order-by only among messages that share this value, as in a FIFO group")
+            .placeholder("/POINTER")
+            .assign = std::bind_front(take_pointer, &Expectation::order_per, std::ref(given));
         arguments
             .option(
                 "--unique-by", given.unique_by,
@@ -489,8 +503,8 @@ private:
         const Expectation usual;
         return !given.queue.empty() || !given.topic.empty() || !given.tags.empty() ||
                !given.bindings.empty() || given.count || given.exactly || !conditions.empty() ||
-               !given.order_by.empty() || given.is_none || given.no_extra ||
-               given.within != usual.within || given.settle != usual.settle ||
+               !given.order_by.empty() || !given.order_per.empty() || given.is_none ||
+               given.no_extra || given.within != usual.within || given.settle != usual.settle ||
                given.advance != usual.advance || !given.unique_by.empty() || given.ends_empty;
     }
 

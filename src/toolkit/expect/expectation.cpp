@@ -26,6 +26,17 @@ std::string shown(const Arrival& message) {
     return message.id + ": " + message.body.text().substr(0, shown_bytes_max);
 }
 
+/// Returns a text that is the same for equal values at `pointer`; nothing: there is no value.
+std::optional<std::string> value_text(const Body& whole, const std::string& pointer) {
+    const auto& body = whole.opened_for(pointer);
+    const auto* value = body.at(pointer);
+    if (!value) return std::nullopt;
+    if (value->is_number())  // Parsing rounds a very large integer.
+        if (const auto number = number_of(*value, body.text(), pointer); !number.digits.empty())
+            return (number.rounded < 0 ? "-" : "") + number.digits;
+    return value->dump();
+}
+
 std::string seconds(std::chrono::milliseconds time) {
     char text[32];
     std::snprintf(text, sizeof text, "%.3f", static_cast<double>(time.count()) / 1000);
@@ -69,6 +80,7 @@ std::string Expectation::text() const {
     for (std::size_t at = 0; at < conditions.size(); ++at)
         all += (at == 0 ? " where " : " and ") + conditions[at].text();
     if (!order_by.empty()) all += ", in the order of " + order_by;
+    if (!order_per.empty()) all += " for each " + order_per;
     if (!unique_by.empty()) all += ", each " + unique_by + " once";
     if (ends_empty) all += ", and nothing left there";
     return all;
@@ -143,6 +155,7 @@ void Judge::check_payload(const Body& body) {
     const auto* payload = body.payload();
     if (!payload) return;
     for (const auto& [option, key] : {std::pair{"order_by ", expectation_.order_by},
+                                      std::pair{"order_per ", expectation_.order_per},
                                       std::pair{"unique_by ", expectation_.unique_by}})
         if (key.starts_with('/') && !key.starts_with("/Message/") && !body.at(key) &&
             payload->at(key))
@@ -156,6 +169,13 @@ void Judge::check_payload(const Body& body) {
 void Judge::check_order(const Arrival& message) {
     const auto& key = expectation_.order_by;
     if (key.empty() || !disorder_.empty()) return;
+    const auto& per = expectation_.order_per;
+    const auto group = per.empty() ? std::optional<std::string>("") : value_text(message.body, per);
+    if (!group) {
+        disorder_ = message.id + ": " + per + " is missing";
+        return;
+    }
+    auto& latest = last_[*group];
     const auto* value = message.body.opened_for(key).at(key);
     if (value && value->is_null()) value = nullptr;
     const auto follows = [value](const Json& last) {
@@ -163,31 +183,28 @@ void Judge::check_order(const Arrival& message) {
             value->type() == last.type() || (value->is_number() && last.is_number());
         return is_alike && !(*value < last);
     };
-    if (value && (!last_ || follows(*last_))) {
-        last_ = std::make_shared<const Json>(*value);
+    if (value && (!latest || follows(*latest))) {
+        latest = std::make_shared<const Json>(*value);
         return;
     }
     disorder_ = message.id + ": " + key +
-                (value ? " is " + value->dump() + ", after " + last_->dump() : " is missing");
+                (value ? " is " + value->dump() + ", after " + latest->dump() : " is missing");
+    if (!per.empty()) disorder_ += ", where " + per + " is " + group->substr(0, shown_bytes_max);
 }
 
 void Judge::check_unique(const Arrival& message) {
     const auto& key = expectation_.unique_by;
     if (key.empty() || !repeated_.empty()) return;
     const auto& id = message.id;
-    const auto& body = message.body.opened_for(key);
-    const auto* value = key == "body" ? nullptr : body.at(key);
-    if (key != "body" && !value) {
+    const auto text =
+        key == "body" ? std::optional(message.body.text()) : value_text(message.body, key);
+    if (!text) {
         repeated_ = id + ": " + key + " is missing";
         return;
     }
-    auto text = value ? value->dump() : body.text();
-    if (value && value->is_number())  // Parsing rounds a very large integer.
-        if (const auto number = number_of(*value, body.text(), key); !number.digits.empty())
-            text = (number.rounded < 0 ? "-" : "") + number.digits;
-    if (const auto [first, is_new] = first_with_.emplace(text, id); !is_new)
-        repeated_ =
-            id + ": " + key + " is " + text.substr(0, shown_bytes_max) + ", as in " + first->second;
+    if (const auto [first, is_new] = first_with_.emplace(*text, id); !is_new)
+        repeated_ = id + ": " + key + " is " + text->substr(0, shown_bytes_max) + ", as in " +
+                    first->second;
 }
 
 Judge::Verdict Judge::verdict(Time now) {

@@ -32,6 +32,7 @@ struct Expectation {
     bool ends_empty = false;  // the queue; not for the Judge
     bool has_within = false;  // the user has set `within`
     std::optional<std::uint64_t> exactly{};  // in place of `count`; other messages may arrive, too
+    std::string order_per{};  // JSON pointer: `order_by` holds for each of its values separately
 
     /// Returns how many messages must match.
     std::uint64_t wanted() const { return is_none ? 0 : exactly.value_or(count.value_or(1)); }
@@ -98,8 +99,9 @@ private:
     std::string unwanted_;          // the first of the others
     std::string nearest_;           // the one of them that comes nearest to what is expected
     int nearest_distance_ = 0;
-    std::shared_ptr<const nlohmann::json> last_;  // value of order_by; null: none came yet
-    std::string surplus_;                         // the first message beyond those that are wanted
+    /// The latest value of order_by, by the value of order_per; without that, under "".
+    std::map<std::string, std::shared_ptr<const nlohmann::json>> last_;
+    std::string surplus_;   // the first message beyond those that are wanted
     std::string disorder_;  // the first message that came too late; empty: none
     std::map<std::string, std::string> first_with_;  // ids, by the value of unique_by
     std::string repeated_;            // the first message whose value is not unique; empty: none

@@ -21,6 +21,7 @@ ROWS = {
     "no_extra": ({"no_extra": True, "count": 3}, {"extra": True}),
     "match": ({"match": '/type == "paid"'}, {"type": "open"}),
     "order_by": ({"order_by": "/seq"}, {"numbers": [3, 2, 1]}),
+    "order_per": ({"order_by": "/seq", "order_per": "/type"}, {"numbers": [3, 2, 1]}),
     "unique_by": ({"unique_by": "/id"}, {"repeats_id": True}),
     "none": ({"none": True}, {"is_silent": False}),
     "ends_empty": ({"ends_empty": True}, {"is_drained": False}),
@@ -38,7 +39,8 @@ NO_CONDITIONS = {"strict", "ignore", "quiet_period", "lease_grace", "consume", "
 UNRELATED = [{"tag", "binding_key"}, {"none", "within"}, {"none", "topic"}, {"none", "match"}, {"none", "tag"},
              {"none", "binding_key"}, {"none", "ends_empty"},
              *({"advance", row} for row in ("topic", "tag", "binding_key"))]
-CASES = [(row,) for row in ROWS] + [pair for pair in itertools.combinations(ROWS, 2) if set(pair) not in UNRELATED]
+PAIRED = [row for row in ROWS if row != "order_per"]  # That only refines order_by.
+CASES = [(row,) for row in ROWS] + [pair for pair in itertools.combinations(PAIRED, 2) if set(pair) not in UNRELATED]
 
 
 def keys_of(rows):
@@ -122,6 +124,27 @@ def test_a_sound_run_passes_and_each_violation_fails(rows, in_file, is_strict):
             cmq("reset")
             status, errors = status_of(cmq, keys, in_file, is_strict, **ROWS[row][1])
             assert status == UNMET, (row, errors)
+
+
+@pytest.mark.parametrize("in_file", [False, True], ids=["options", "file"])
+def test_an_order_holds_for_each_value_of_another_field(broker, cmq, in_file):
+    def check(status, *steps, keys={"order_by": "/seq", "order_per": "/order"}):
+        bodies = "".join(json.dumps({"seq": seq} | ({"order": order} if order else {})) + "\n" for order, seq in steps)
+        cmq("queue", "purge", "q", "--yes")
+        cmq("send", "q", "--lines", stdin=bodies)
+        (cmq.home / "expected.yaml").write_text(json.dumps([{"queue": "q", "count": len(steps), **keys}]))
+        options = ["q", "--count", len(steps), *(f"--{key.replace('_', '-')}={value}" for key, value in keys.items())]
+        return cmq.run("expect", *(["--file", "expected.yaml"] if in_file else options), statuses=[status]).stderr
+
+    cmq("queue", "create", "q")
+    interleaved = [("a", 5), ("b", 1), ("a", 6), ("b", 2)]
+    check(MET, *interleaved)
+    check(UNMET, *interleaved, keys={"order_by": "/seq"})
+    assert re.search(r'/seq is 3\D*6.*/order is "a"', check(UNMET, *interleaved, ("a", 3)))
+    check(MET, (2**70, 2), (2**70 + 1, 1), (1, 2), ("1", 1))
+    assert "/order" in check(UNMET, ("a", 1), (None, 2)).split("out of order")[1]
+    check(REFUSED, ("a", 1), keys={"order_per": "/order"})
+    check(REFUSED, ("a", 1), keys={"order_by": "/seq", "order_per": "order"})
 
 
 def test_every_option_has_a_row(cmq):
