@@ -119,9 +119,9 @@ struct With final : Command {
             "file. `cmq serve --dev --print-env` sets the same variables.");
         arguments.about(
             "Amazon's clients get the broker's key, a region, and the broker as the endpoint of "
-            "all services. Your own AWS credentials, profiles and roles are withheld. Clients from "
-            "before July 2023, such as Debian 12's boto3, must be given the value of "
-            "AWS_ENDPOINT_URL as their endpoint. See cmq-sqs-reference(7).");
+            "all services. Your own AWS credentials, profiles and roles are withheld. Some clients, "
+            "such as Debian 12's boto3 and version 1 of the AWS CLI, must be given the value of "
+            "AWS_ENDPOINT_URL as their endpoint. cmq-sqs(7) lists them.");
         arguments.about(
             "CMQ_WITH names a directory with one data directory per node: 1, 2 and so on. `cmq "
             "stop --data $CMQ_WITH/2` stops a node, and `kill -9 $(head -1 $CMQ_WITH/2/lock)` "
