@@ -170,7 +170,9 @@ void note_release(Core& core, const Context& context, Queue& queue, Held& held,
                   const ChangeVisibility& change) {
     count_failed_attempt(core, queue, context.now);
     note_failure(core, queue, held, change.reason.empty() ? "released" : change.reason);
-    held.has_failed = !change.reason.empty() || change.report || change.dead_letter;
+    // An SQS client cannot report a failure. A reason with its lease comes from the leader.
+    held.has_failed =
+        !change.needs_lease && (!change.reason.empty() || change.report || change.dead_letter);
     if (!change.report || !queue.attributes.results) return;
     note_report(core, context, queue, held, *change.report);
     const bool is_last = core.format >= format_19

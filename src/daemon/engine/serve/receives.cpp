@@ -1,9 +1,11 @@
 #include "engine/serve/receives.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "api/limits.h"
+#include "api/outcomes.h"
 #include "base/log.h"
 #include "broker/codec.h"
 #include "broker/permission.h"
@@ -28,6 +30,21 @@ std::optional<broker::Answer> objection_to(const broker::State& state, const Pol
     auto refusal = state.shard().objection_to(poll.space, poll.queue);
     if (!refusal) return {};
     return broker::Answer{tl::unexpected(*std::move(refusal)), {}};
+}
+
+std::span<const broker::Delivery> deliveries_in(const broker::Answer& answer) {
+    const auto* received =
+        answer.outcome ? std::get_if<broker::Received>(&*answer.outcome) : nullptr;
+    if (!received) return {};
+    return received->deliveries;
+}
+
+/// Returns the command that ends a lease now, as its timeout would. Points into `poll`.
+broker::Command end_of_lease(const Poll& poll, broker::Handle handle) {
+    broker::ChangeVisibility change{poll.queue, handle.value};
+    change.reason = broker::lease_ends::timeout;
+    change.needs_lease = true;
+    return {poll.space, change};
 }
 
 }  // namespace
@@ -275,19 +292,32 @@ void Receives::give_back(const Waiter& waiter, const broker::Outcome& outcome) {
 /// What does not fit into one answer is given back before the client is answered: it may ask for
 /// the rest at once, and must not hear that there is nothing. If it cannot be given back, the
 /// leases end by themselves.
+///
+/// A receive with a timeout of 0 hides exhausted messages, except its first, for a second, so that
+/// they can still be given back. For those that fit, that second also ends before the answer.
 Continuation Receives::give_what_fits(Waiter&& waiter) {
     return [this, waiter = std::move(waiter)](broker::Answer&& answer) {
+        const auto& poll = waiter.poll;
+        const auto leased = deliveries_in(answer);
+        const auto asked_until = leased.empty() ? Stamp{} : leased.front().next_visible;
         const auto behind_damage = leave_out_damage(waiter, answer);
         auto others = shorten(answer);
         others.insert(others.end(), behind_damage.begin(), behind_damage.end());
-        if (others.empty() || group_.disk.stops_log() || !consensus_.leads())
+        std::vector<broker::Command> follow_ups;
+        if (!others.empty())
+            follow_ups.push_back({poll.space, broker::Unreceive{poll.queue, others}});
+        for (const auto& delivery : deliveries_in(answer))
+            if (delivery.next_visible > asked_until &&
+                group_.formats.in_force() >= broker::successor_format)
+                follow_ups.push_back(end_of_lease(poll, delivery.handle));
+        if (follow_ups.empty() || group_.disk.stops_log() || !consensus_.leads())
             return give(waiter, std::move(answer));
-        const broker::Command back{waiter.poll.space, broker::Unreceive{waiter.poll.queue, others}};
-        commands_.enqueue(back, {[this, waiter, answer](const broker::Answer&) mutable {
-                                     give(waiter, std::move(answer));
-                                 },
-                                 {},
-                                 0});
+        for (const auto& command : std::span(follow_ups).first(follow_ups.size() - 1))
+            commands_.enqueue(command, {});
+        auto then = [this, waiter, kept = std::move(answer)](const broker::Answer&) mutable {
+            give(waiter, std::move(kept));
+        };
+        commands_.enqueue(follow_ups.back(), {std::move(then), {}, 0});
     };
 }
 
