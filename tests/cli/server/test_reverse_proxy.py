@@ -1,8 +1,9 @@
-"""The commands behind nginx with its default settings, which replace the Host header."""
+"""Clients behind nginx: with its default settings, which replace the Host header, and with those of the manual."""
 
 import http.client
 import json
 import os
+import re
 import shutil
 import socket
 from urllib.parse import parse_qs
@@ -10,7 +11,7 @@ from urllib.parse import parse_qs
 import pytest
 
 from broker import Broker
-from needs import need
+from needs import need, need_modules
 from process import ROOT, Command
 from waiting import TIMEOUT, wait_until
 
@@ -19,7 +20,13 @@ UNAUTHENTICATED, BAD_SIGNATURE, MISDIRECTED = 6, 10030, 421
 
 
 def start_nginx(cmq: Command, upstreams: dict[str, str]) -> str:
-    """Returns the address of an nginx with these upstreams, by location. It logs each form to `forms.log`."""
+    """Returns the address of an nginx with these upstreams, by location."""
+    locations = "".join(f"location {path} {{ proxy_pass {to}; }}" for path, to in upstreams.items())
+    return start_with_locations(cmq, locations)
+
+
+def start_with_locations(cmq: Command, locations: str) -> str:
+    """Returns the address of an nginx with these blocks. It logs each form to `forms.log`."""
     program = shutil.which("nginx", path=f"{ROOT}/build/nginx:{os.environ['PATH']}:/usr/sbin")
     need(program, "the nginx of make deps")
     with socket.socket() as reserved:  # nginx cannot choose a free port, but can share one that does not listen.
@@ -27,7 +34,6 @@ def start_nginx(cmq: Command, upstreams: dict[str, str]) -> str:
         reserved.bind(("127.0.0.1", 0))
         address = f"127.0.0.1:{reserved.getsockname()[1]}"
         folders = "".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-        locations = "".join(f"location {path} {{ proxy_pass {to}; }}" for path, to in upstreams.items())
         (cmq.home / "nginx.conf").write_text(f"""
             daemon off; master_process off; pid nginx.pid; events {{}}
             http {{ {folders} log_format forms '$status $http_x_cmq_signed_for $request_body';
@@ -82,3 +88,45 @@ def test_a_signature_is_valid_only_at_its_cluster(cmq: Command) -> None:
     for route in (address, f"/other{PATH}"), (other.address(), PATH):
         for signed_for, refusal in (None, BAD_SIGNATURE), (other_id, BAD_SIGNATURE), (our_id, MISDIRECTED):
             assert [post(*route, one, signed_for) for one in (first, form)] == [refusal, refusal]
+
+
+@pytest.fixture
+def production(cmq: Command) -> Broker:
+    """A broker that checks the signatures of SQS, as a development broker does not."""
+    need_modules("boto3")
+    cmq("init", "broker")
+    (cmq.home / "broker/keys.yaml").write_text("keys:\n  - {id: AKIDown, secret_key: secret}\n")
+    (cmq.home / "broker/cmq.yaml").write_text("http_port: 0\nhttps_port: 0\nkeys: keys.yaml\n"
+                                              "tls: {certificate: identity/certificate.pem, key: identity/key.pem}\n")
+    cmq.environment.update(CMQ_SECRET_ID="AKIDown", CMQ_SECRET_KEY="secret")
+    return Broker(cmq, "--config", "broker/cmq.yaml", "--port", "0", dev=False).ready()
+
+
+def sqs_at(address: str):
+    import boto3
+    from botocore.config import Config
+    return boto3.Session("AKIDown", "secret", region_name="us-east-1").client(
+        "sqs", endpoint_url=f"http://{address}", config=Config(proxies={}, retries={"max_attempts": 0}))
+
+
+def test_sqs_and_commands_work_behind_the_block_of_the_manual(cmq: Command, production: Broker) -> None:
+    [block] = re.findall(r"(?s)```nginx\n(.*?)```", (ROOT / "man/configuration.md").read_text())
+    address = start_with_locations(cmq, block.replace("https://broker.internal:7800", production.url("https")))
+    sqs = sqs_at(address)
+    url = sqs.create_queue(QueueName="orders")["QueueUrl"]
+    assert url == f"http://{address}/000000000000/orders"
+    body = "é" * (1 << 19)  # 1 MiB, and three times as much in a request
+    sqs.send_message(QueueUrl=url, MessageBody=body)
+    assert sqs.receive_message(QueueUrl=url)["Messages"][0]["Body"] == body
+    cmq("send", "orders", "one", "--endpoint", f"http://{address}")
+    assert sqs.receive_message(QueueUrl=url)["Messages"][0]["Body"] == "one"
+
+
+@pytest.mark.parametrize("setting, shown", [("", "{broker}"), ("proxy_set_header Host 'a&lt;';", "a&lt;")])
+def test_a_refusal_names_the_host_that_arrived(cmq: Command, production: Broker, setting: str, shown: str) -> None:
+    sqs = sqs_at(start_with_locations(cmq, f"location / {{ proxy_pass {production.url()}; {setting} }}"))
+    with pytest.raises(sqs.exceptions.ClientError) as refusal:
+        sqs.list_queues()
+    error = refusal.value.response["Error"]
+    assert error["Code"] == "SignatureDoesNotMatch"
+    assert f'"{shown.format(broker=production.address())}"' in error["Message"]
