@@ -62,8 +62,7 @@ def every_fifo_message_shows_a_group_and_a_deduplication_id(aws):
     expected = {"bare": ("cmq.default", messages["bare"]["MessageId"]),
                 "grouped": ("g", messages["grouped"]["MessageId"]), "complete": ("h", "d")}
     assert {body: order(message["Attributes"]) for body, message in messages.items()} == expected
-    records = [record for _ in expected for record in _records(queue)]
-    assert {record["body"]: order(record["attributes"]) for record in records} == expected
+    assert {record["body"]: order(record["attributes"]) for record in _records(queue)} == expected
 
     standard = aws.queue()
     cmq("send", standard.name, "bare")
