@@ -80,13 +80,14 @@ def test_files(cmq, server, tmp_path):
     assert wanted["amazon"].startswith("text/plain")
 
     (tmp_path / "saved.yaml").write_text(cmq("apply", "--export"))
-    cmq("topic", "delete", "t", "--yes")
+    for name in wanted:
+        cmq("subscription", "delete", "t", name)
     cmq("apply", tmp_path / "saved.yaml")
     assert {name: pushed_type(cmq, server, name) for name in wanted} == wanted
 
 
 def test_a_redirect_is_not_followed(cmq, server):
     cmq("subscribe", "t", "s", "--to", server.url + "moved")
-    tested = cmq.run("subscription", "test", "t", "s", statuses=[1])
+    tested = cmq.run("subscription", "test", "t", "s", statuses=[9])
     assert "redirects are not followed" in tested.stdout + tested.stderr
     assert len(server.types) == 1
