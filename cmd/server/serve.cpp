@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <filesystem>
 #include <sstream>
 
@@ -10,6 +11,7 @@
 #include "base/text.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
+#include "cli/temporary_broker.h"
 #include "cmd/commands.h"
 #include "cmd/commit.h"
 #include "cmd/resources/apply.h"
@@ -107,7 +109,7 @@ struct Serve final : Command, ServeOptions {
         std::optional<int> fd;
         std::string line;
     } ready;
-    bool print_env = false, refuses_hidden_fifo = false;
+    bool print_env = false;
 
     Description seeded;  // the seed file, as it was at the start
     std::unique_ptr<store::Files> files = store::system_files();
@@ -164,11 +166,6 @@ struct Serve final : Command, ServeOptions {
         arguments.option("--seed", seed, "apply this seed file at each start, as `cmq apply` does")
             .offers(Offer::file);
         describe_variables(arguments, seed_variables).goes_with("--seed");
-        arguments
-            .flag("--refuse-hidden-fifo", refuses_hidden_fifo,
-                  "for `cmq with`: fail if a seed file with `rules: amazon` would create a FIFO "
-                  "queue without the suffix .fifo")
-            .man_page_only();
         arguments.flag("--remote-queue-metrics", pages.remote_queue_metrics,
                        "show queue names and depths in /metrics to other machines; the page needs "
                        "no key");
@@ -386,7 +383,7 @@ struct Serve final : Command, ServeOptions {
         auto local = CMQ_TRY(prepare_node(*files, *this));
         const auto& options = local.options;
         if (!seed.empty()) seeded = CMQ_TRY(read_description(seed, seed_variables, context.err));
-        seeded.refuses_hidden_fifo = refuses_hidden_fifo;
+        seeded.refuses_hidden_fifo = std::getenv(temporary_broker_variable) != nullptr;
         log_conflicts(seeded.misread);
         CMQ_TRY(check_can_start(*files, *this, local));
         if (!options.seeds.empty())

@@ -16,6 +16,7 @@
 
 #include "base/text.h"
 #include "cli/interrupt.h"
+#include "cli/temporary_broker.h"
 #include "config/files.h"
 #include "flow/process/child.h"
 
@@ -46,7 +47,7 @@ Result<pid_t> start_apart(Words words, int ready, const fs::path& log) {
     const int out = ::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (out < 0) return cannot("write " + log.string());
     const auto parent = ::getpid();
-    const auto id = start_program(std::move(words), {}, [=] {
+    const auto id = start_program(std::move(words), {{temporary_broker_variable, "1"}}, [=] {
         return ::setpgid(0, 0) == 0 && ::prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
                ::getppid() == parent && ::fcntl(ready, F_SETFD, 0) == 0 &&
                ::dup2(out, STDOUT_FILENO) >= 0 && ::dup2(out, STDERR_FILENO) >= 0;

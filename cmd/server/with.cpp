@@ -119,7 +119,8 @@ struct With final : Command {
             "file. `cmq serve --dev --print-env` sets the same variables.");
         arguments.about(
             "Amazon's clients get the broker's key, a region, and the broker as the endpoint of "
-            "all services. Your own AWS credentials, profiles and roles are withheld. Some clients, "
+            "all services. Your own AWS credentials, profiles and roles are withheld. Some "
+            "clients, "
             "such as Debian 12's boto3 and version 1 of the AWS CLI, must be given the value of "
             "AWS_ENDPOINT_URL as their endpoint. cmq-sqs(7) lists them.");
         arguments.about(
@@ -352,8 +353,7 @@ struct With final : Command {
         Words options{"--port", std::to_string(port.value_or(0))};
         if (http_port) options.insert(options.end(), {"--http-port", std::to_string(*http_port)});
         for (const auto& queue : queues) options.insert(options.end(), {"--queue", queue});
-        if (!seed.empty())
-            options.insert(options.end(), {"--seed", seed.string(), "--refuse-hidden-fifo"});
+        if (!seed.empty()) options.insert(options.end(), {"--seed", seed.string()});
         for (const auto& [name, value] : seed_variables)
             options.insert(options.end(), {"--var", name + '=' + value});
         CMQ_TRY(brokers.add(options, data));

@@ -18,6 +18,9 @@ namespace cmq::cmd {
 /// which then leaves it to the sender to name failed jobs. No job sees it.
 inline constexpr auto part_of_run_variable = "_CMQ_PART_OF_RUN";
 
+/// Set for a temporary broker, which refuses a seed file that a lasting one would only warn of.
+inline constexpr auto temporary_broker_variable = "_CMQ_TEMPORARY_BROKER";
+
 /// Writes and locks a file that lists the comma-separated `endpoints` of the temporary broker of
 /// `cmq with`. The broker counts as running while the returned descriptor is open.
 Result<Descriptor> mark_temporary_broker(const std::filesystem::path& directory,
