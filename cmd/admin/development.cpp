@@ -198,7 +198,7 @@ struct ClockResume final : ClockChange {
 struct Chaos final : Command {
     Chaos() : Command("chaos", "Inject faults to test how clients handle them") {}
     using Count = std::optional<std::uint64_t>;
-    Count fail_next, delay_next, lose_next, repeat_next;
+    Count fail_next, fail_entries, delay_next, lose_next, repeat_next;
     std::optional<std::uint32_t> code;
     std::optional<milliseconds> by;
     std::string action;
@@ -215,6 +215,11 @@ struct Chaos final : Command {
             "as 10050 for 6000.");
         arguments.option("--fail-next", fail_next, "fail the next N requests with --code")
             .placeholder("N");
+        arguments
+            .option("--fail-entries", fail_entries,
+                    "fail the next N entries of SQS and SNS batches with --code, the last of a "
+                    "batch first; the response has status 200, and lists them under Failed")
+            .placeholder("N");
         arguments.option("--delay-next", delay_next, "delay the next N requests by --by")
             .placeholder("N");
         arguments
@@ -228,16 +233,20 @@ struct Chaos final : Command {
         arguments
             .option(
                 "--action", action,
-                "affect only requests with this action, such as SendMessage, and its batch variant")
+                "affect only requests with this action of CMQ, SQS or SNS, such as SendMessage, "
+                "and its batch variant")
             .placeholder("NAME")
             .never_empty();
         arguments.option("--code", code,
-                         "error code for --fail-next; see man cmq-errors (default: 6000)");
+                         "error code for --fail-next and --fail-entries; see man cmq-errors "
+                         "(default: 6000)");
         arguments.option("--by", by, "delay for --delay-next (default: 1s)");
         arguments.flag("--clear", forgets, "first cancel all pending faults");
         arguments.connects();
         arguments.example("cmq chaos --fail-next 1; cmq send orders hello || echo failed",
                           "make one send fail; the next one succeeds");
+        arguments.example("cmq chaos --fail-entries 1 --action SendMessageBatch",
+                          "drop the last message of the next batch, and report it under Failed");
         arguments.example("cmq chaos --clear", "stop injecting faults");
     }
 
@@ -272,6 +281,8 @@ private:
         const auto add = [&](const char* kind, const Count& count) {
             if (count) all.push_back({kind, *count, action, {}, {}});
         };
+        add("failEntry", fail_entries);  // It goes first, since it accepts the fewest actions.
+        if (fail_entries) all.back().code = code;
         add("delay", delay_next);
         if (delay_next) all.back().delay = by;
         add("refuse", fail_next);
@@ -280,9 +291,10 @@ private:
         add("repeat", repeat_next);
         if (all.empty() && !forgets)
             return fail(Code::invalid,
-                        "specify a fault: --fail-next, --delay-next, --lose-next or --repeat-next; "
-                        "see cmq chaos --help");
-        if (code && !fail_next) return fail(Code::invalid, "--code needs --fail-next");
+                        "specify a fault: --fail-next, --fail-entries, --delay-next, --lose-next "
+                        "or --repeat-next; see cmq chaos --help");
+        if (code && !fail_next && !fail_entries)
+            return fail(Code::invalid, "--code needs --fail-next or --fail-entries");
         if (by && !delay_next) return fail(Code::invalid, "--by needs --delay-next");
         return all;
     }

@@ -85,7 +85,11 @@ struct Talk {
     decltype(Turn::warnings) warnings{};
     std::optional<RecentEvents> strict{};  // as in Options
     std::optional<Failure> own_refusal{};  // see Conversation
+    EntryFault entry_fault{};              // null: no entry fails on purpose
 };
+
+/// Returns the failure that stands for an error of the CMQ API.
+Failure failure_of(const protocol::WireError& error);
 
 /// What follows the account in "arn:aws:SERVICE:REGION:ACCOUNT:NAME"; nothing: it is no such ARN.
 std::optional<std::string_view> name_in(std::string_view arn, std::string_view service);

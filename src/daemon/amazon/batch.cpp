@@ -73,6 +73,18 @@ public:
         entries_.push_back({id, {}, tl::unexpected(std::move(work.error()))});
     }
 
+    /// Fails the entries that `cmq chaos` asks for, which then reach no command. They are the last
+    /// ones, so that no entry of a FIFO group gets ahead of one that the client must send again.
+    void inject_faults() {
+        for (auto entry = entries_.rbegin(); entry != entries_.rend(); ++entry) {
+            if (entry->outcome) continue;
+            const auto error = talk_.entry_fault(talk_.space, entry->work.command);
+            if (!error) return;
+            entry->outcome.emplace(tl::unexpected(failure_of(*error)));
+            entry->is_injected = true;
+        }
+    }
+
     /// An entry that needs a deduplication id and has none fails the whole batch, so the others
     /// must not be stored before that is known. If none has an id, the broker refuses them all.
     Next begin() {
@@ -109,6 +121,7 @@ private:
         std::string_view id;
         Work work{};
         std::optional<Checked<Texts>> outcome{};
+        bool is_injected = false;  // Its failure is a fault, which never fails the whole request.
     };
     struct Asked {
         Entry* entry = nullptr;
@@ -181,10 +194,11 @@ private:
                 continue;
             }
             const auto& failure = entry.outcome->error();
-            if (failure.may_pass() || failure.is(errors::no_queue) ||
-                failure.is(errors::no_topic) || failure.is(errors::no_dedup_id) ||
-                failure.is(errors::forbidden))
-                of_all = &failure;
+            const bool concerns_all = failure.may_pass() || failure.is(errors::no_queue) ||
+                                      failure.is(errors::no_topic) ||
+                                      failure.is(errors::no_dedup_id) ||
+                                      failure.is(errors::forbidden);
+            if (concerns_all && !entry.is_injected) of_all = &failure;
             failed.push_back({{"Id", entry.id},
                               {"SenderFault", !failure.may_pass()},
                               {"Code", code_of(*failure.kind, talk_.dialect)},
@@ -252,6 +266,7 @@ Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,
         return refuse(errors::long_batch, "Batch requests cannot be longer than " +
                                               std::to_string(bytes_max) + " bytes. You have sent " +
                                               std::to_string(bytes) + " bytes.");
+    if (talk.entry_fault) batch->inject_faults();
     return batch->begin();
 }
 

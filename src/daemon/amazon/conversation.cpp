@@ -184,6 +184,24 @@ bool has_action(Dialect dialect, std::string_view name) {
     return find_action(dialect, name) != nullptr;
 }
 
+std::vector<ActionNames> all_action_names() {
+    std::vector<ActionNames> all;
+    for (const auto actions : {message_actions(), queue_actions(), move_actions(), topic_actions(),
+                               std::span<const Action>(identity_actions)})
+        for (const auto& action : actions) all.push_back({action.like, action.name});
+    return all;
+}
+
+Failure failure_of(const protocol::WireError& error) {
+    Failure failure{&errors::unknown_outcome, error.text};
+    for (unsigned number = 0; number <= static_cast<unsigned>(broker::last_reason); ++number)
+        if (const broker::Refusal same{static_cast<broker::Reason>(number), {}};
+            protocol::wire_error(same).module == error.module)
+            failure.kind = refuse(same).value().kind;
+    if (failure.is(errors::throttled)) failure.message.insert(0, "Request is throttled. ");
+    return failure;
+}
+
 struct Conversation::Parts {
     Next begin(const Request& request, const auth::Credentials& credentials,
                const Options& options) {
@@ -309,12 +327,14 @@ struct Conversation::Parts {
     auth::Key claimed;  // only if the signature was refused
 };
 
-Conversation::Conversation(std::string_view random) : parts_(std::make_unique<Parts>()) {
+Conversation::Conversation(std::string_view random, EntryFault entry_fault)
+    : parts_(std::make_unique<Parts>()) {
     CMQ_CHECK(random.size() == random_size);
     std::array<char, random_size> digits{};
     write_hex(digits.data(), random.substr(0, random_size / 2));
     parts_->uuid = uuid_with({digits.data(), digits.size()});
     random.copy(parts_->talk.random.data(), random_size);
+    parts_->talk.entry_fault = std::move(entry_fault);
 }
 Conversation::~Conversation() = default;
 
@@ -330,13 +350,7 @@ Turn Conversation::go_on(const Answers& answers, Stamp now) {
 }
 
 Response Conversation::refusal(const protocol::WireError& error) const {
-    Failure failure{&errors::unknown_outcome, error.text};
-    for (unsigned number = 0; number <= static_cast<unsigned>(broker::last_reason); ++number)
-        if (const broker::Refusal same{static_cast<broker::Reason>(number), {}};
-            protocol::wire_error(same).module == error.module)
-            failure.kind = refuse(same).value().kind;
-    if (failure.is(errors::throttled)) failure.message.insert(0, "Request is throttled. ");
-    return encode(parts_->talk.dialect, failure, parts_->id());
+    return encode(parts_->talk.dialect, failure_of(error), parts_->id());
 }
 
 std::optional<Conversation::Failed> Conversation::failed() const {
@@ -376,6 +390,10 @@ std::string_view Conversation::claimed_key() const {
     return parts_->claimed ? std::string_view(parts_->claimed->id) : key();
 }
 std::string_view Conversation::action() const { return parts_->action ? parts_->action->like : ""; }
+ActionNames Conversation::action_names() const {
+    const bool is_amazons = parts_->action && parts_->action != &peek_action;
+    return {action(), is_amazons ? parts_->action->name : ""};
+}
 std::string_view Conversation::failure() const { return parts_->failure.message; }
 bool Conversation::is_forbidden() const { return parts_->failure.is(errors::forbidden); }
 

@@ -94,12 +94,22 @@ struct Options {
     bool own_user_only = false;
 };
 
+struct ActionNames {
+    std::string_view like;   // the closest action of the CMQ API
+    std::string_view own{};  // Amazon's name; empty: the request is not one of Amazon's
+};
+std::vector<ActionNames> all_action_names();
+
+/// Returns the error with which the batch entry that has this command is to fail, if any.
+using EntryFault =
+    std::function<std::optional<protocol::WireError>(broker::Namespace, const broker::Action&)>;
+
 /// Used by one thread at a time.
 class Conversation {
 public:
     static constexpr std::size_t random_size = 32;
     /// The id of the request shows half of the `random` bytes; other ids are digests of all.
-    explicit Conversation(std::string_view random);
+    explicit Conversation(std::string_view random, EntryFault entry_fault = {});
     ~Conversation();
 
     /// Checks the signature first: a request without a valid one learns nothing else.
@@ -116,6 +126,7 @@ public:
     std::string_view claimed_key() const;
     /// The action of the CMQ API that is most like the one asked for; empty: there is none.
     std::string_view action() const;
+    ActionNames action_names() const;
     std::string_view failure()
         const;                  // why the request was refused, for the log; empty: it was not
     bool is_forbidden() const;  // that was because its key lacks a right

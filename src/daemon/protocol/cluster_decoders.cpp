@@ -29,6 +29,7 @@ Decoded<Fault::Kind> kind_of(std::string_view name) {
     if (name == "delay") return delay;
     if (name == "loseAnswer") return lost_answer;
     if (name == "repeat") return repetition;
+    if (name == "failEntry") return failed_entry;
     return refuse(Row::out_of_range, "fault");
 }
 
@@ -224,11 +225,9 @@ Decoded<Call> inject_fault(const Fields& fields, broker::Namespace) {
     auto error = known_error(code);
     if (!error) return refuse(Row::out_of_range, "code");
     fault.error = *std::move(error);
-    if (const auto name = fields.find("actionName")) {
-        const auto* action = find_action(*name);
-        if (!action) return refuse(Row::unknown_action, *name);
-        fault.action = action->name;
-    }
+    const auto name = fields.find("actionName");  // The server checks it: it knows Amazon's, too.
+    if (name && name->empty()) return refuse(Row::unknown_action, *name);
+    fault.action = name.value_or("");
     return Call{InjectFault{std::move(fault)}, {}, true};
 }
 

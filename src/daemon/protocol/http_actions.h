@@ -43,14 +43,15 @@ struct RouteQuery {};
 /// An error that a broker in development makes on purpose, so that applications can be tested.
 struct Fault {
     enum class Kind : std::uint8_t {
-        refusal,      // answers with `error` and does nothing
-        delay,        // serves the request after `delay`
-        lost_answer,  // serves the request, then ends the connection without an answer
-        repetition,   // makes the received messages visible again at once
+        refusal,       // answers with `error` and does nothing
+        delay,         // serves the request after `delay`
+        lost_answer,   // serves the request, then ends the connection without an answer
+        repetition,    // makes the received messages visible again at once
+        failed_entry,  // fails one entry of an SQS or SNS batch with `error`
     };
     Kind kind = Kind::refusal;
-    std::string_view action{};  // which requests, their batch form included; empty: all
-    std::int64_t count = 0;     // how many requests
+    std::string action{};    // CMQ's or Amazon's name, in any case; includes batches; empty: all
+    std::int64_t count = 0;  // how many requests, or entries
     WireError error{};
     std::chrono::milliseconds delay{0};
     bool has_fired = false;  // It has affected a request.

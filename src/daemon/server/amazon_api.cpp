@@ -46,6 +46,9 @@ public:
     void resume() { carry_out(conversation_.go_on(answers_, service_.clock.wall())); }
 
 private:
+    void take_fault();
+    std::optional<protocol::WireError> entry_fault(broker::Namespace space,
+                                                   const broker::Action& action);
     void carry_out(amazon::Turn&& turn);
     void ask(amazon::Turn& turn);  // takes its calls
     void respond(amazon::Response&& response);
@@ -54,7 +57,9 @@ private:
     AmazonApi& api_;
     Service& service_;
     const Steady asked_at_ = service_.clock.steady();
-    amazon::Conversation conversation_{random_for_request()};
+    amazon::Conversation conversation_{
+        random_for_request(),
+        [this](auto space, const auto& action) { return entry_fault(space, action); }};
     std::optional<net::Responder> answer_;  // until it is used
     std::string remote_, cors_fields_;
     broker::SharedLabel label_;
@@ -62,7 +67,8 @@ private:
     std::vector<broker::Answer> answers_;
     std::atomic<std::size_t> unanswered_ = 0;
     std::optional<engine::GiveBack> leases_;  // of the messages in the response
-    bool loses_answer_ = false;
+    std::optional<protocol::Fault> fault_;    // of the whole request
+    bool has_taken_fault_ = false;
 };
 
 /// One call of a turn.
@@ -106,17 +112,35 @@ void AmazonApi::Visit::begin(net::Request&& request) {
             note_refusal(again);
         }
     }
-    const auto fault =
-        turn.response ? std::nullopt
-                      : service_.faults.next({refusal, delay, lost_answer}, conversation_.action());
-    if (fault && fault->kind == refusal) {
+    if (!turn.response) take_fault();
+    if (fault_ && fault_->kind == refusal) {
         if (!turn.calls.empty())
-            service_.note_fault(std::get_if<broker::Command>(&turn.calls.front()), fault->error);
-        return respond(conversation_.refusal(fault->error));
+            service_.note_fault(std::get_if<broker::Command>(&turn.calls.front()), fault_->error);
+        return respond(conversation_.refusal(fault_->error));
     }
-    loses_answer_ = fault && fault->kind == lost_answer;
-    if (fault && fault->kind == delay) turn.pause = fault->delay;
+    if (fault_ && fault_->kind == delay) turn.pause = fault_->delay;
     carry_out(std::move(turn));
+}
+
+/// Takes the next fault for the whole request. Only the first call has an effect.
+void AmazonApi::Visit::take_fault() {
+    using enum protocol::Fault::Kind;
+    if (!std::exchange(has_taken_fault_, true))
+        fault_ = service_.faults.next({refusal, delay, lost_answer}, conversation_.action_names());
+}
+
+/// A fault of the whole request goes first, and would hide a failed entry. That waits for the next
+/// batch.
+std::optional<protocol::WireError> AmazonApi::Visit::entry_fault(broker::Namespace space,
+                                                                 const broker::Action& action) {
+    take_fault();
+    if (fault_) return std::nullopt;
+    const auto fault =
+        service_.faults.next({protocol::Fault::Kind::failed_entry}, conversation_.action_names());
+    if (!fault) return std::nullopt;
+    const broker::Command command{space, action};
+    service_.note_fault(&command, fault->error);
+    return fault->error;
 }
 
 void AmazonApi::Visit::carry_out(amazon::Turn&& turn) {
@@ -202,7 +226,7 @@ void AmazonApi::Visit::respond(amazon::Response&& response) {
         service_.router.refusals.add(action, *std::move(refusal), service_.clock.steady());
     if (const auto missing = conversation_.failed_lookup())
         service_.note_lookup(missing->first, missing->second);
-    if (loses_answer_) return answer.cut();
+    if (fault_ && fault_->kind == protocol::Fault::Kind::lost_answer) return answer.cut();
     auto made = net_response_of(std::move(response));
     made.known = !conversation_.key().empty();
     made.fields += cors_fields_;

@@ -2,17 +2,46 @@
 
 #include <algorithm>
 
+#include "base/text.h"
+#include "protocol/action_table.h"
+
 namespace cmq::server {
 
 using protocol::Fault;
 
 namespace {
 
-/// A fault of an action applies to its batch form, too: "BatchSendMessage", and to that for SNS.
-constexpr std::string_view batch = "Batch", sns = "Sns";
 constexpr std::size_t recent_events_max = 100'000;
 
+/// A fault of an action applies to its batch form, too, and to its form for SNS. Amazon's names
+/// are matched as such, so that GetQueueUrl leaves out GetQueueAttributes.
+bool applies_to(const Fault& fault, amazon::ActionNames action) {
+    const auto& name = fault.action;
+    const auto is_among = [](std::string_view asked, std::initializer_list<std::string> forms) {
+        return std::ranges::any_of(
+            forms, [asked](const auto& form) { return equal_ignoring_case(form, asked); });
+    };
+    return name.empty() || is_among(action.like, {name, "Batch" + name, "Sns" + name}) ||
+           is_among(action.own, {name, name + "Batch"});
+}
+
 }  // namespace
+
+std::optional<protocol::WireError> check_fault(const Fault& fault) {
+    bool is_known = protocol::find_action(fault.action) != nullptr, has_entries = false;
+    for (const auto& action : amazon::all_action_names()) {
+        if (!applies_to(fault, action)) continue;
+        is_known = true;
+        has_entries = has_entries || action.own.ends_with("Batch");
+    }
+    if (!is_known) return protocol::wire_error(protocol::Row::unknown_action, fault.action);
+    if (has_entries || fault.kind != Fault::Kind::failed_entry) return std::nullopt;
+    auto error = protocol::wire_error(protocol::Row::out_of_range, "actionName");
+    error.text +=
+        "; entries can fail only in SendMessageBatch, DeleteMessageBatch, "
+        "ChangeMessageVisibilityBatch and PublishBatch";
+    return error;
+}
 
 void Faults::take(const protocol::InjectFault& wish) {
     const std::lock_guard lock(mutex_);
@@ -23,15 +52,11 @@ void Faults::take(const protocol::InjectFault& wish) {
 }
 
 std::optional<Fault> Faults::next(std::initializer_list<Fault::Kind> kinds,
-                                  std::string_view action) {
+                                  amazon::ActionNames action) {
     if (!are_any_) return std::nullopt;
     const std::lock_guard lock(mutex_);
     const auto found = std::ranges::find_if(left_, [&](const Fault& fault) {
-        const auto is_form = [&](std::string_view prefix) {
-            return action.starts_with(prefix) && action.substr(prefix.size()) == fault.action;
-        };
-        const bool is_meant = fault.action.empty() || is_form("") || is_form(batch) || is_form(sns);
-        return is_meant && std::ranges::find(kinds, fault.kind) != kinds.end();
+        return std::ranges::find(kinds, fault.kind) != kinds.end() && applies_to(fault, action);
     });
     if (found == left_.end()) return std::nullopt;
     found->has_fired = true;

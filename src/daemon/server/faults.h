@@ -11,9 +11,13 @@
 #include <string_view>
 #include <vector>
 
+#include "amazon/conversation.h"
 #include "protocol/http_actions.h"
 
 namespace cmq::server {
+
+/// Returns why no request could ever meet `fault`, if that is so.
+std::optional<protocol::WireError> check_fault(const protocol::Fault& fault);
 
 /// Any thread.
 class Faults {
@@ -21,8 +25,8 @@ public:
     void take(const protocol::InjectFault& wish);
     /// Returns the first fault of these kinds that applies to `action`, and counts it as used.
     std::optional<protocol::Fault> next(std::initializer_list<protocol::Fault::Kind> kinds,
-                                        std::string_view action);
-    std::uint64_t pending();  // how many requests are still to be affected
+                                        amazon::ActionNames action);
+    std::uint64_t pending();  // how many requests or entries are still to be affected
     std::uint64_t unfired();  // how many faults have not affected any request
 
     /// Remembers an event at this state time, until newer ones displace it or the faults are

@@ -193,7 +193,7 @@ void Exchange::finish(bool good) {
 }
 
 Callback<void(bool)> Service::giving_back(engine::GiveBack&& leases, std::string_view action) {
-    const bool repeats = faults.next({protocol::Fault::Kind::repetition}, action).has_value();
+    const bool repeats = faults.next({protocol::Fault::Kind::repetition}, {action}).has_value();
     return [this, leases = std::move(leases), repeats](bool written) {
         if (!written || repeats) router.give_back(leases);
     };
@@ -204,6 +204,8 @@ std::optional<protocol::WireError> Service::objection_to(const protocol::Call& c
         return protocol::wire_error(protocol::Row::development);
     if (!options_.private_endpoints && names_private_host(call))
         return protocol::wire_error(protocol::Row::illegal_endpoint);
+    if (const auto* wish = std::get_if<protocol::InjectFault>(&call.what); wish && wish->fault)
+        return check_fault(*wish->fault);
     return std::nullopt;
 }
 
@@ -230,7 +232,7 @@ void Service::begin(const Shared& exchange, protocol::Call&& call) {
         exchange->action == "DescribeFlow" || exchange->action == "Diagnose" ||
         exchange->skips_faults)
         return submit(exchange, std::move(call));
-    const auto fault = faults.next({refusal, delay, lost_answer}, exchange->action);
+    const auto fault = faults.next({refusal, delay, lost_answer}, {exchange->action});
     if (!fault) return submit(exchange, std::move(call));
     if (fault->kind == refusal) note_fault(std::get_if<broker::Command>(&call.what), fault->error);
     if (fault->kind == refusal) return send_refusal(*exchange, fault->error);
