@@ -7,12 +7,22 @@ const { SQS } = load("@aws-sdk/client-sqs");
 const { Consumer } = load("sqs-consumer");
 
 const bug = process.env.BUG;
-const sqs = new SQS();
+const sqs = new SQS({ endpoint: process.env.AWS_ENDPOINT_URL_SQS });
 const urlOf = async (QueueName) => (await sqs.getQueueUrl({ QueueName })).QueueUrl;
 const held = [];
 
 async function send(queue, ...bodies) {
     for (const MessageBody of bodies) await sqs.sendMessage({ QueueUrl: await urlOf(queue), MessageBody });
+}
+
+async function record(number) {
+    const steps = bug === "swaps-steps" && number === 2 ? [2, 1] : [1, 2];
+    let Entries = steps.map((step) => ({ Id: `${step}`, MessageBody: JSON.stringify({ number, step }) }));
+    while (Entries.length > 0) {
+        const { Failed = [] } = await sqs.sendMessageBatch({ QueueUrl: await urlOf("history"), Entries });
+        if (bug === "ignores-failed") return;
+        Entries = Entries.filter((entry) => Failed.some(({ Id }) => Id === entry.Id));
+    }
 }
 
 async function bill(customer, order) {
@@ -24,9 +34,10 @@ async function bill(customer, order) {
 }
 
 async function handleMessage(message) {
-    const { customer } = JSON.parse(message.Body);
+    const { customer, number } = JSON.parse(message.Body);
     const isFirst = message.Attributes.ApproximateReceiveCount === "1";
     if ((customer === "bob" && isFirst) || bug === "starts-late-and-fails") throw new Error(`cannot charge ${customer}`);
+    await record(number);
     await bill(customer, message.Body);
     if (customer === "eve" && isFirst && bug === "crashes-before-deleting") process.kill(process.pid, "SIGKILL");
     return message;

@@ -18,6 +18,15 @@ def send(queue, *bodies):
         sqs.get_queue_by_name(QueueName=queue).send_message(MessageBody=body)
 
 
+def record(number):
+    steps = [2, 1] if (BUG, number) == ("swaps-steps", 2) else [1, 2]
+    entries = [{"Id": str(step), "MessageBody": json.dumps({"number": number, "step": step})} for step in steps]
+    while entries:
+        answer = sqs.get_queue_by_name(QueueName="history").send_messages(Entries=entries)
+        failed = [] if BUG == "ignores-failed" else [one["Id"] for one in answer.get("Failed", [])]
+        entries = [entry for entry in entries if entry["Id"] in failed]
+
+
 def bill(customer, order):
     match BUG, customer:
         case "drops" | "drops-and-doubles", "bob":
@@ -39,6 +48,7 @@ def handle(message):
         print("cannot charge", customer, file=sys.stderr)
         message.change_visibility(VisibilityTimeout=120 * attempt)
         return
+    record(json.loads(message.body)["number"])
     bill(customer, message.body)
     if (BUG, customer, attempt) == ("crashes-before-deleting", "eve", 1):
         signal.raise_signal(signal.SIGKILL)

@@ -13,11 +13,20 @@ if [ $# = 0 ]; then
     exit 3
 fi
 
+record() {
+    number=$(echo "$order" | tr -dc 0-9)
+    printf '{"number":%s,"step":%s}\n' "$number" "$1" "$number" "$2" | cmq send history --lines
+}
+
 order=$(cat)
 [ "$BUG" != slow ] || sleep 5 # This is no bug.
 customer=$(echo "$order" | cut -d '"' -f 4)
 case $BUG:$customer:$CMQ_MESSAGE_RECEIVES in
     starts-late-and-fails:* | *:bob:1) echo "cannot charge $customer" >&2; exit 1 ;;
+    swaps-steps:bob:*) record 2 1 ;;
+    *) record 1 2 ;;
+esac
+case $BUG:$customer:$CMQ_MESSAGE_RECEIVES in
     drops:bob:* | drops-and-doubles:bob:*) ;;
     doubles:eve:* | drops-and-doubles:eve:*) cmq send invoices "$order"; cmq send invoices "$order" ;;
     reorders:bob:*) echo "$order" > held ;;

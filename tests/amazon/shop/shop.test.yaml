@@ -7,6 +7,11 @@ expect:
     order_by: /number
     advance: 1h
     within: 30s
+  - name: each order has its two steps, in order
+    queue: history
+    exactly: 6
+    order_by: /step
+    order_per: /number
   - name: nothing fails
     queue: failed.fifo
     none: true

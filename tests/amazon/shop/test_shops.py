@@ -16,9 +16,13 @@ from process import Command
 HERE = Path(__file__).resolve().parent
 SHOPS = {"receive": ("sh", "bill.sh"), "boto3": (sys.executable, "bill.py"), "sqs-consumer": ("node", "bill.mjs")}
 ORDERS = """printf '{"customer":"%s","number":%s}\\n' ann 1 bob 2 eve 3 | cmq send orders.fifo --lines --group all"""
+# Only SQS reports the entries of a batch under `Failed`.
+SQS_SHOPS = ("boto3", "sqs-consumer")
+FAULT = "cmq chaos --fail-entries 1 --action SendMessageBatch"
 
 # The exit status, and patterns that the output must have.
-SOUND = (0, "ok: each order is billed once", "ok: nothing fails", "cannot charge bob")
+SOUND = (0, "ok: each order is billed once", "ok: each order has its two steps", "ok: nothing fails",
+         "cannot charge bob")
 BUGS = {
     "drops": (11, "found 2 messages", 'matched: .*"ann"', 'matched: .*"eve"'),
     "doubles": (11, "found 4 messages", "not unique: .*/number is 3"),
@@ -30,6 +34,8 @@ BUGS = {
     "never-starts": (11, "found 0 messages", "left over: orders.fifo: .*no consumer"),
     "starts-late-and-fails": (11, "found 0 messages", "cmq: nothing fails"),
     "wrong-queue": (11, "found 2 messages", "left over: refunds: 1 message"),
+    "ignores-failed": (11, "ok: each order is billed once", "cmq: each order has its two steps", "found 5 messages"),
+    "swaps-steps": (11, "ok: each order is billed once", "out of order: .*/step is 1, after 2, where /number is 2"),
 }
 # Advice, and lines that point at a cause. A report may have each only once, and only for the bugs that it concerns.
 HINTS = {
@@ -39,12 +45,13 @@ HINTS = {
     "--strict": [],
     "waiting: .*report": [],
     "the clock is frozen": [],
-    "(invoices|failed.fifo|reports): [^;\\n]*no consumer": [],
+    "(invoices|history|failed.fifo|reports): [^;\\n]*no consumer": [],
     " {5}waiting: ": ["never-starts", "starts-late-and-fails", "wrong-queue"],
     r"final_answer|\(copy \d|\.live-\d": [],
 }
 SLOW = [("receive", "slow")]  # Only `cmq receive` is waited for beyond --lease-grace.
-SAMPLE = [("receive", "drops-and-doubles"), ("boto3", "doubles")]
+SAMPLE = [("receive", "drops-and-doubles"), ("boto3", "doubles"), ("boto3", "ignores-failed"),
+          ("receive", "swaps-steps")]
 LONG = pytest.mark.long("shop")
 
 pytestmark = pytest.mark.concurrent(at_most=len(SHOPS))
@@ -57,11 +64,13 @@ def check(shop, bug):
     # As a supervisor would, this restarts a shop that was killed.
     service = shlex.join([program, str(HERE / source)])
     service = f"while :; do {service}; status=$?; [ $status = 137 ] || exit $status; done"
+    orders = f"{FAULT} && {ORDERS}" if shop in SQS_SHOPS else ORDERS
     with Command() as cmq:
         # There is no --ready, so that the expectations themselves must notice a shop that is late.
         command = [cmq.binary, "with", "--seed", HERE / "shop.yaml", "--service", service, "--",
-                   cmq.binary, "expect", "--file", HERE / "shop.test.yaml", "--", "sh", "-c", ORDERS]
-        variables = {"PATH": f"{cmq.binary.parent}:{os.environ['PATH']}", "TMPDIR": cmq.home, "BUG": bug}
+                   cmq.binary, "expect", "--file", HERE / "shop.test.yaml", "--", "sh", "-c", orders]
+        variables = {"PATH": f"{cmq.binary.parent}:{os.environ['PATH']}", "TMPDIR": cmq.home, "BUG": bug,
+                     "AWS_EC2_METADATA_DISABLED": "true"}
         done = cmq.execute("timeout", "--foreground", "-k", 30, 360, *command, variables=variables,
                            stderr=subprocess.STDOUT, statuses=None, timeout=400)
     status, *patterns = SOUND if bug in ("sound", "slow") else BUGS[bug]
@@ -80,7 +89,7 @@ def test_a_sound_shop_passes():
 
 
 @pytest.mark.parametrize("shop, bug", [pytest.param(shop, bug, marks=[] if (shop, bug) in SAMPLE else LONG)
-                                       for bug in BUGS for shop in SHOPS])
+                                       for bug in BUGS for shop in (SQS_SHOPS if bug == "ignores-failed" else SHOPS)])
 def test_a_planted_bug_is_explained(shop, bug):
     check(shop, bug)
 
