@@ -76,6 +76,7 @@ async function sha256Of(message) {
 export async function bodyEdit(context, queueName, message) {
   const { msgId, sequence } = message;
   let oldBodySha256 = await sha256Of(message);
+  let isSaved = false;
   return {
     title: `Edit message ${msgId}`,
     choice: "Save in place",
@@ -94,13 +95,17 @@ export async function bodyEdit(context, queueName, message) {
       const body = editedBody(message, values);
       const params = { queueName, msgId, sequence, ...contentParams(body) };
       const newSha256 = await sha256Of({ ...message, ...body });
+      const notice = `Edited message ${msgId}.`;
+      // A redrive whose answer was lost may have moved the message since.
+      if (isSaved && newSha256 === oldBodySha256) return notice;
       await context.api.change("EditMessage", { ...params, oldBodySha256 }).catch((error) => {
         if (error.number !== notEditable) throw error;
         // If the browser has repeated the request, the message has the new body already.
         return context.api.change("EditMessage", { ...params, oldBodySha256: newSha256 });
       });
       oldBodySha256 = newSha256; // The dialog may run again after a failed redrive.
-      return `Edited message ${msgId}.`;
+      isSaved = true;
+      return notice;
     },
   };
 }
@@ -117,7 +122,8 @@ export function withRedrive(context, queueName, message, edit) {
     const params = selectionParams(queueName, [message]);
     const moved = await context.api.change("RedriveMessagesById", params);
     if (moved.movedMsgNum > 0) return redriveNotice(moved);
-    throw new Error(redriveNotice(moved) + (moved.skippedMsgNum ? "" : " It had already left."));
+    if (moved.skippedMsgNum || moved.fullQueueName) throw new Error(redriveNotice(moved));
+    return `It had already left ${queueName}.`;
   };
   return {
     ...edit,

@@ -9,6 +9,7 @@ import { link } from "./widgets.js";
 
 /** @import { Options } from "./command.js" */
 /** @import { Field, Values } from "./dialog.js" */
+/** @import { Params } from "./signing.js" */
 /** @import { Context, Message, QueueDetails, TopicDetails } from "./types.js" */
 
 /**
@@ -173,8 +174,32 @@ function contentCommand(verb, name, { body, attributes, group, dedupId, priority
   return command(verb, [name, body || "BODY"], all);
 }
 
+/**
+ * Returns the function with which one dialog sends or publishes. The same message always gets the
+ * same deduplication id, because the user or the browser may repeat it after a lost answer.
+ * @param {Context} context
+ */
+export function sender({ api }) {
+  /** @type {Map<string, string>} */
+  const ids = new Map();
+  return async (/** @type {Params & {queueName?: string}} */ params) => {
+    const { queueName } = params;
+    const [action, done] = queueName ? ["SendMessage", "Sent"] : ["PublishMessage", "Published"];
+    const content = JSON.stringify(params);
+    if (!ids.has(content)) ids.set(content, crypto.randomUUID());
+    const dedupId = params.dedupId ?? ids.get(content);
+    const { msgId, deduplicated } = await api.change(action, { ...params, dedupId });
+    const id = link(messageHref(msgId, queueName), msgId);
+    const notice = deduplicated
+      ? ["Message ", id, " was already sent, so it was not stored again."]
+      : [`${done} message `, id, "."];
+    return { msgId, notice };
+  };
+}
+
 /** @param {Context} context @param {QueueDetails} queue */
 export function sendMessage(context, { queueName, fifo, priorities }) {
+  const send = sender(context);
   openAction(context, {
     title: `Send to ${queueName}`,
     confirm: "Send",
@@ -202,8 +227,7 @@ export function sendMessage(context, { queueName, fifo, priorities }) {
     async run(values) {
       const delaySeconds = values.delay ? parseDuration(values.delay, "Delay") : undefined;
       const params = { queueName, anyRange: true, delaySeconds, ...contentParams(values) };
-      const { msgId } = await context.api.change("SendMessage", params);
-      return ["Sent message ", link(messageHref(msgId, queueName), msgId), "."];
+      return (await send(params)).notice;
     },
   });
 }
@@ -222,6 +246,7 @@ export const routeOptions = (topic, route) =>
 /** @param {Context} context @param {TopicDetails} topic @param {string} route To begin with. */
 export function publishMessage(context, topic, route) {
   const { topicName } = topic;
+  const send = sender(context);
   const routeField = hasRoutingKeys(topic)
     ? {
         label: "Routing key",
@@ -243,8 +268,7 @@ export function publishMessage(context, topic, route) {
       contentCommand("publish", topicName, values, routeOptions(topic, values.route)),
     async run(values) {
       const params = { topicName, ...routeParams(topic, values.route), ...contentParams(values) };
-      const { msgId } = await context.api.change("PublishMessage", params);
-      return ["Published message ", link(messageHref(msgId), msgId), "."];
+      return (await send(params)).notice;
     },
   });
 }

@@ -82,20 +82,25 @@ function editCommand(queue, values) {
 
 /**
  * Changes the settings of a queue or subscription. Until the user has confirmed, it throws a Warning
- * in place of a change that would drop messages, also those that a rewind could restore.
+ * in place of a change that would drop messages, also those that a rewind could restore. If the
+ * loss has grown by then, it warns again, but only once: a busy queue could never be saved otherwise.
  * @param {Context} context
  * @param {Task} task
  * @param {string} name
  * @param {Params} changes
  */
-export async function changeSettings({ api }, { isConfirmed }, name, changes) {
+export async function changeSettings({ api }, { accepted }, name, changes) {
   const [action, target] = splitSubscription(name)
     ? ["SetSubscriptionAttributes", subscriptionParams(name)]
     : ["SetQueueAttributes", { queueName: name, anyRange: true }];
-  const refuseLoss = !isConfirmed || undefined;
-  const withHistory = (refuseLoss && api.hasFormat21()) || undefined;
-  await api.change(action, { ...target, ...changes, refuseLoss, withHistory }).catch((error) => {
-    throw error instanceof ApiError && error.wouldDrop ? new Warning(error.message) : error;
+  const save = (check = {}) => api.change(action, { ...target, ...changes, ...check });
+  const agreed = /** @type {ApiError | undefined} */ (accepted?.cause)?.losses;
+  if (accepted && !agreed) return save();
+  return save({ refuseLoss: true, withHistory: api.hasFormat21() || undefined }).catch((error) => {
+    if (!(error instanceof ApiError && error.losses)) throw error;
+    if (!agreed) throw new Warning(error.message, { cause: error });
+    if ([...error.losses].every(([kind, count]) => count <= (agreed.get(kind) ?? 0))) return save();
+    throw new Warning(`${error.message} The number is growing, so it may be higher when you save.`);
   });
 }
 
@@ -108,6 +113,7 @@ export function editQueue(context, queue) {
     text: "Changes also apply to the messages that are already in the queue.",
     fields: settings.fieldsOf(settings.queueSettings, queue),
     command: (values) => editCommand(queue, values),
+    note: (values) => settings.sideEffects(settings.queueSettings, queue, values),
     async run(values, task) {
       const changed = settings.changedIn(settings.queueSettings, queue, values);
       if (changed.length === 0) return "Nothing was changed.";

@@ -4,11 +4,9 @@ import { command, quote } from "./command.js";
 import { openAction, Warning } from "./dialog.js";
 import { contentParams, editedBody, editorOf } from "./edit_body.js";
 import { explain } from "./errors.js";
-import { attributePairs, attributesField, typeAttribute } from "./message_actions.js";
+import { attributePairs, attributesField, sender, typeAttribute } from "./message_actions.js";
 import { splitSubscription } from "./names.js";
-import { messageHref } from "./router.js";
 import { mayDelete, selectionOptions, selectionParams } from "./selection_actions.js";
-import { link } from "./widgets.js";
 
 /** @import { Action, Field, Values } from "./dialog.js" */
 /** @import { Context, Message } from "./types.js" */
@@ -68,8 +66,9 @@ function resend(context, queue, message, { title, fields, deletes }) {
   const isOfSubscription = Boolean(splitSubscription(origin));
   const alternative = message.originalQueueName ? "redrive the message" : "edit the message in place";
   const { api, rights } = context;
-  /** Once it is set, another attempt only deletes. */
-  let sentId = "";
+  const send = sender(context);
+  /** @type {Awaited<ReturnType<send>> | undefined} Once it is set, another attempt only deletes. */
+  let sent;
   return {
     title,
     choice: "Send as a new message",
@@ -91,32 +90,29 @@ function resend(context, queue, message, { title, fields, deletes }) {
       },
     ],
     command(values) {
-      const send = command(values.verb ?? "send", [values.to || "QUEUE"], { "--ndjson": true });
-      const steps = [`printf %s ${quote(recordOf(edited(message, values)))} |\n${send}`];
+      const write = command(values.verb ?? "send", [values.to || "QUEUE"], { "--ndjson": true });
+      const steps = [`printf %s ${quote(recordOf(edited(message, values)))} |\n${write}`];
       if (values.deletes === "on")
         steps.push(command("delete", [queue], selectionOptions([message])));
       return steps.join(" &&\n");
     },
-    async run(values, { isConfirmed }) {
-      if (isOfSubscription && values.verb === "publish" && !sentId && !isConfirmed)
+    async run(values, { accepted }) {
+      if (isOfSubscription && values.verb === "publish" && !sent && !accepted)
         throw new Warning(
           `This message was for ${origin}. Every matching subscription of ${values.to} will get ` +
             "it, even one that has processed the original.",
         );
-      const [action, to] =
-        values.verb === "publish"
-          ? ["PublishMessage", { topicName: values.to }]
-          : ["SendMessage", { queueName: values.to }];
-      sentId ||= (await api.change(action, { ...to, ...paramsOf(edited(message, values)) })).msgId;
-      const sent = ["Sent message ", link(messageHref(sentId, to.queueName), sentId), "."];
-      if (values.deletes !== "on") return sent;
+      const to = values.verb === "publish" ? { topicName: values.to } : { queueName: values.to };
+      sent ??= await send({ ...to, ...paramsOf(edited(message, values)) });
+      const { msgId, notice } = sent;
+      if (values.deletes !== "on") return notice;
       const { deletedMsgNum } = await api
         .change("DeleteMessagesById", selectionParams(queue, [message]))
         .catch((error) => {
           const advice = "Send now repeats only the deletion.";
-          throw new Error(`Sent ${sentId}, but the deletion failed. ${explain(error)} ${advice}`);
+          throw new Error(`Sent ${msgId}, but the deletion failed. ${explain(error)} ${advice}`);
         });
-      return [sent, ` The original ${deletedMsgNum ? "is deleted" : "had already left"}.`];
+      return [notice, ` The original ${deletedMsgNum ? "is deleted" : "had already left"}.`];
     },
   };
 }

@@ -311,6 +311,21 @@ export function paramsOf(settings, attributes, values) {
   return params;
 }
 
+/**
+ * Returns what saving these values does that their fields do not show.
+ * @param {Setting[]} settings @param {Attributes} attributes @param {Values} values
+ */
+export function sideEffects(settings, attributes, values) {
+  const changed = changedIn(settings, attributes, values);
+  const { rewindSeconds, maxTimeToLive } = paramsOf(changed, attributes, values);
+  const notes = [];
+  if (rewindSeconds !== undefined && !changed.includes(rewindPeriod))
+    notes.push(`This also shortens the rewind period to ${formatDuration(Number(rewindSeconds))}.`);
+  if (maxTimeToLive && !attributes.maxTimeToLive)
+    notes.push("For the messages that are already in the queue, the maximum age counts from now.");
+  return notes.join(" ");
+}
+
 /** @param {Setting[]} settings @param {Values} values @returns {Options} */
 export function optionsOf(settings, values) {
   const valueOf = (/** @type {Setting} */ { option, isList, none = "" }) => {

@@ -102,6 +102,7 @@ export function editSubscription(context, subscription) {
     confirm: "Save",
     text: "A new target also gets the messages that wait. A new filter applies only to later ones.",
     fields: settings.fieldsOf(all, subscription),
+    note: (values) => settings.sideEffects(all, subscription, values),
     command(values) {
       const options = settings.optionsOf(changes(values), values);
       const allTags = options["--tag"] === "" ? { "--tag": false, "--all-tags": true } : {};

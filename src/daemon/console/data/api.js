@@ -94,14 +94,11 @@ export class Api {
 
   /**
    * Makes a change. If the connection drops before the answer, the browser may repeat the request
-   * without telling the page. So a message gets a deduplication id, and the refusal that a repeat
-   * would get counts as success.
+   * without telling the page. So the refusal that a repeat would get counts as success.
    * @param {string} action
    * @param {Params} params
    */
   async change(action, params) {
-    if (/^(Send|Publish)Message$/.test(action))
-      params = { ...params, dedupId: params.dedupId ?? crypto.randomUUID() };
     const wasMissing = action in creations && (await this.#exists(action, params)) === false;
     try {
       return await this.#call(action, params);

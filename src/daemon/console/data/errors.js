@@ -15,6 +15,14 @@ function sentenceFor(number, text) {
     .replace(/^parameter (\w+) value or length is out of range/, "the value of $1 is out of range");
 }
 
+/**
+ * Returns the counts in "would drop 3 messages and 1 result", by the word that follows each.
+ * @param {string} text
+ * @returns {Map<string, number>}
+ */
+const countsIn = (text) =>
+  new Map(Array.from(text.matchAll(/(\d+) (\w+?)s?\b/g), ([, count, kind]) => [kind, +count]));
+
 export class ApiError extends Error {
   /**
    * @param {number} code The class of the error, or 0 if the broker did not answer.
@@ -32,7 +40,7 @@ export class ApiError extends Error {
     this.isUnanswered = code === 0;
     this.isThrottled = code === 4420 || code === 4480;
     this.lacksLeader = number === 10092 || number === 10093;
-    this.wouldDrop = wouldDrop;
+    this.losses = wouldDrop ? countsIn(rest) : undefined;
     this.lacksRange = number === 10350 && !rest.includes(": ");
     this.isKeyRefused = code === 4100 || number === 10450;
     this.isTemporary = this.isUnanswered || this.isThrottled || code === 6000 || number === 11153;

@@ -36,6 +36,7 @@ import { button, commandLine } from "./widgets.js";
  * @property {boolean} [staysOpen] Whether the dialog shows the result, in place of a notice.
  * @property {(Field | false)[]} [fields]
  * @property {(values: Values) => string} command May throw if the values are invalid.
+ * @property {(values: Values) => string} [note] What else these values cause. May throw, too.
  * @property {(values: Values, signal: AbortSignal) => Promise<Child>} [preview] Is kept current.
  * @property {(values: Values, task: Task) => Promise<Child>} run Returns the notice to show.
  */
@@ -44,7 +45,7 @@ import { button, commandLine } from "./widgets.js";
  * @typedef {object} Task
  * @property {AbortSignal} signal
  * @property {(progress: string) => void} report
- * @property {boolean} isConfirmed Whether the user has accepted a `Warning` about these values.
+ * @property {Warning} [accepted] What the user has just confirmed about these values.
  */
 
 /** An action throws this before it changes anything. It runs again if the user confirms. */
@@ -76,7 +77,8 @@ class ActionDialog {
   /** @type {Child} */
   #status;
   #error = "";
-  #warning = "";
+  /** @type {Warning | undefined} */
+  #warning;
   #isRunning = false;
   #copyLabel = "Copy";
   #context;
@@ -148,8 +150,8 @@ class ActionDialog {
     if (this.#isRunning) return;
     this.#isRunning = true;
     this.#error = "";
-    const [values, isConfirmed] = [this.#values(), Boolean(this.#warning)];
-    this.#warning = "";
+    const [values, accepted] = [this.#values(), this.#warning];
+    this.#warning = undefined;
     this.#draw();
     const report = (/** @type {string} */ progress) => {
       this.#status = progress;
@@ -157,7 +159,7 @@ class ActionDialog {
     };
     try {
       const { signal } = this.#closed;
-      const notice = await this.#action.run(values, { signal, report, isConfirmed });
+      const notice = await this.#action.run(values, { signal, report, accepted });
       if (this.#action.staysOpen) {
         this.#status = notice;
       } else {
@@ -165,7 +167,7 @@ class ActionDialog {
         notify(notice);
       }
     } catch (error) {
-      if (error instanceof Warning) return this.#ask(error.message, values);
+      if (error instanceof Warning) return this.#ask(error, values);
       if (this.#action.staysOpen) this.#status = "";
       this.#error = this.#explain(error);
       if (this.#closed.signal.aborted) notify(this.#error);
@@ -188,9 +190,9 @@ class ActionDialog {
     return range && error instanceof ApiError && error.lacksRange ? `${text} ${range}.` : text;
   }
 
-  /** @param {string} warning @param {Values} values Those that it is about. */
+  /** @param {Warning} warning @param {Values} values Those that it is about. */
   #ask(warning, values) {
-    if (this.#closed.signal.aborted) return notify(`${warning} Nothing was changed.`);
+    if (this.#closed.signal.aborted) return notify(`${warning.message} Nothing was changed.`);
     if (JSON.stringify(values) === JSON.stringify(this.#values())) this.#warning = warning;
     this.#isRunning = false;
     this.#draw();
@@ -210,7 +212,7 @@ class ActionDialog {
   /** @param {string} name @param {string} value */
   #change(name, value) {
     this.#typed[name] = value;
-    this.#warning = "";
+    this.#warning = undefined;
     this.#copyLabel = "Copy";
     if (this.#action.preview) this.#status = "…";
     this.#draw();
@@ -253,11 +255,19 @@ class ActionDialog {
     }
   }
 
+  #note() {
+    try {
+      return this.#action.note?.(this.#values());
+    } catch {
+      return ""; // Running the action says what is invalid.
+    }
+  }
+
   #draw() {
     const { title, text, confirm, isDestructive, staysOpen } = this.#action;
     const { namespace, rights } = this.#context;
     const command = this.#command();
-    const problem = this.#error || this.#warning;
+    const problem = this.#error || this.#warning?.message;
     const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
       void this.#run();
@@ -297,6 +307,7 @@ class ActionDialog {
             h("div", { tabindex: 0, role: "group", "aria-label": "Command" }, commandLine(command)),
           ),
           this.#fields.map((field) => field.isPinned && this.#field(field)),
+          h("div.preview", { "aria-live": "polite" }, this.#note() || undefined),
           problem && h("p.problem", { role: "alert" }, problem),
           h(
             "div.actions",
