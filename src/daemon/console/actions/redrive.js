@@ -4,6 +4,7 @@ import { command } from "./command.js";
 import { openAction } from "./dialog.js";
 import { count, counted } from "./format.js";
 import { isUncommitted, redriveEffect, redriveNotice } from "./message_actions.js";
+import { redriveOutcome } from "./redrive_outcome.js";
 import { peekMax } from "./scan.js";
 import { selectionParams } from "./selection_actions.js";
 
@@ -101,7 +102,10 @@ export function redriveAll(context, { queueName }) {
       return `It has ${counted(activeMsgNum, "ready message")}.`;
     },
     command: () => command("queue redrive", [queueName]),
-    run: async (_, task) => redriveNotice(await redriveInBatches(context, queueName, task)),
+    async run(_, task) {
+      const moved = await redriveInBatches(context, queueName, task);
+      return redriveOutcome(context.api, queueName, moved, task.signal);
+    },
   });
 }
 

@@ -230,7 +230,7 @@ export const subscriptionSettings = (protocol) => [
   maxRate,
   maxBurst,
   ...(isPushed(protocol) ? pushSettings : []),
-  deadLetterLimits[0],
+  ...(protocol === "queue" ? [] : [deadLetterLimits[0]]),
 ];
 
 export const topicSettings = [maxSize, tracing, dedupByContent, sqsSizes];

@@ -10,8 +10,9 @@ import { changeSettings } from "./queue_actions.js";
 import { pagesOf } from "./redrive.js";
 import { selectionParams } from "./selection_actions.js";
 import * as settings from "./settings.js";
-import { targetParams } from "./topic_actions.js";
+import { targetParams, targetRange } from "./topic_actions.js";
 import { parseList } from "./values.js";
+import { webhookSecrets } from "./webhook_secrets.js";
 
 /** @import { Values } from "./dialog.js" */
 /** @import { Context, Subscription } from "./types.js" */
@@ -57,7 +58,7 @@ function editableSettings({ protocol, endpoint, filterTag = [], bindingKey = [] 
       label: "Deliver to",
       parameter: "endpoint",
       hint: "queue:NAME, https://HOST/PATH or function:URL",
-      field: { isHalf: false, required: protocol !== "pull" },
+      field: { isHalf: false, required: protocol !== "pull", range: targetRange },
       read: () => prefixes[protocol] + endpoint,
       parse: targetParams,
     },
@@ -77,7 +78,7 @@ function editableSettings({ protocol, endpoint, filterTag = [], bindingKey = [] 
     },
     settings.filterPolicy,
     ...settings.subscriptionSettings(protocol),
-    settings.deadLetterQueue,
+    ...(protocol === "queue" ? [] : [settings.deadLetterQueue]), // That queue may have its own.
   ];
 }
 
@@ -91,6 +92,8 @@ function becomesJsonWebhook({ protocol, notifyContentFormat, contentType }, chan
 export function editSubscription(context, subscription) {
   const name = subscription.subscriptionName;
   const all = editableSettings(subscription);
+  const secrets = webhookSecrets(subscription);
+  const [target, ...others] = settings.fieldsOf(all, subscription);
   const changes = (/** @type {Values} */ values) => {
     const changed = settings.changedIn(all, subscription, values);
     // The number of receives goes away with the dead-letter queue.
@@ -101,25 +104,28 @@ export function editSubscription(context, subscription) {
     title: `Edit ${name}`,
     confirm: "Save",
     text: "A new target also gets the messages that wait. A new filter applies only to later ones.",
-    fields: settings.fieldsOf(all, subscription),
+    fields: [target, ...secrets.fields, ...others],
     note: (values) => settings.sideEffects(all, subscription, values),
     command(values) {
       const options = settings.optionsOf(changes(values), values);
       const allTags = options["--tag"] === "" ? { "--tag": false, "--all-tags": true } : {};
-      return command("subscription set", [name], Object.assign(options, allTags));
+      Object.assign(options, allTags, secrets.options(values));
+      return command("subscription set", [name], options);
     },
     async run(values, task) {
-      const changed = changes(values);
-      if (changed.length === 0) return "Nothing was changed.";
+      const [changed, newSecrets] = [changes(values), secrets.params(values)];
+      if (changed.length + newSecrets.length === 0) return "Nothing was changed.";
       const clears = (/** @type {string} */ option) =>
         changed.some((each) => each.option === option) && parseList(values[option]).length === 0;
       const named = settings.paramsOf(changed, subscription, values);
       const params = {
-        ...named,
+        ...Object.assign(named, ...newSecrets),
         deadLetterQueueNameCleared: clears("--dead-letter") || undefined,
         contentType: becomesJsonWebhook(subscription, named) ? "application/json" : undefined,
       };
-      await changeSettings(context, task, name, params);
+      await changeSettings(context, task, name, params).catch((error) => {
+        throw secrets.explain(error, values);
+      });
       if (clears("--tag"))
         await context.api.change("ClearSubscriptionFilterTags", subscriptionParams(name));
       return `Saved ${name}.`;

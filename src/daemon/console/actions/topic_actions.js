@@ -97,6 +97,10 @@ function newSecret() {
   return bytes.map((byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
+export const targetRange =
+  "Write queue:NAME, https://HOST/PATH or function:URL. " +
+  "A URL is in ASCII and has no #, and its port is from 1 to 65535";
+
 /**
  * Reads a target as `cmq subscribe --to` does.
  * @param {string} to
@@ -137,6 +141,7 @@ export function subscribe(context, topic) {
         name: "to",
         label: "Deliver to",
         parameter: "endpoint",
+        range: targetRange,
         hint: "queue:NAME, https://HOST/PATH or function:URL; empty if a consumer receives from it",
       },
       { name: "filter", parameter, ...filter },

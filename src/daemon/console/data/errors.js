@@ -41,7 +41,9 @@ export class ApiError extends Error {
     this.isThrottled = code === 4420 || code === 4480;
     this.lacksLeader = number === 10092 || number === 10093;
     this.losses = wouldDrop ? countsIn(rest) : undefined;
-    this.lacksRange = number === 10350 && !rest.includes(": ");
+    this.exposesSecrets = number === 11181;
+    this.isMissing = [10100, 10560, 10600].includes(number);
+    this.lacksRange = (number === 10350 || number === 10500) && !rest.includes(": ");
     this.isKeyRefused = code === 4100 || number === 10450;
     this.isTemporary = this.isUnanswered || this.isThrottled || code === 6000 || number === 11153;
   }

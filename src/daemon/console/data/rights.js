@@ -2,7 +2,7 @@
 
 import { splitSubscription } from "./names.js";
 
-/** @import { Key } from "./types.js" */
+/** @import { Key, Subscription } from "./types.js" */
 /** @typedef {"inspect" | "peek" | "send" | "receive" | "manage"} Verb */
 
 export class Rights {
@@ -34,6 +34,16 @@ export class Rights {
   /** @param {string} name Of a dead-letter queue. */
   mayRedrive(name) {
     return this.mayLink && this.may("receive", name) && this.maySome("send");
+  }
+
+  /**
+   * Without `manage`, a key may delete a subscription that it could have made.
+   * @param {Subscription} subscription
+   */
+  mayUnsubscribe({ subscriptionName: name, protocol, endpoint, deadLetterQueueName: dead }) {
+    const mayFeed = protocol === "pull" || (protocol === "queue" && this.may("send", endpoint));
+    const mayMake = this.may("receive", name) && mayFeed && (!dead || this.may("send", dead));
+    return this.may("manage", name) || mayMake;
   }
 
   /** @param {Verb} verb */

@@ -114,6 +114,8 @@
  * @property {string} [filterPolicy]
  * @property {string} [deadLetterQueueName]
  * @property {string} [snsConfirmation]
+ * @property {string} [headersDigest]
+ * @property {string} [basicAuthDigest]
  * @property {string} [notifyContentFormat]
  * @property {string} [contentType]
  * @property {boolean} [paused] In lists.

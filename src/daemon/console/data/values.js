@@ -45,10 +45,9 @@ function millisecondsIn(text) {
 }
 
 /** @param {string} text @param {string} label */
-export function parseDuration(text, label) {
+export function parseDuration(text, label, wanted = "a duration such as 30s, 5m or 1h30m") {
   const seconds = (millisecondsIn(text) ?? NaN) / 1000;
-  if (!Number.isInteger(seconds))
-    throw new Error(`${label}: write a duration such as 30s, 5m or 1h30m.`);
+  if (!Number.isInteger(seconds)) throw new Error(`${label}: write ${wanted}.`);
   return seconds;
 }
 

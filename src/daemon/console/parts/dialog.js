@@ -14,7 +14,7 @@ import { button, commandLine } from "./widgets.js";
  * @typedef {object} Field
  * @property {string} name
  * @property {string} label
- * @property {"text" | "lines" | "checkbox"} [type] Spaces around a "text" are dropped.
+ * @property {"text" | "lines" | "password" | "checkbox"} [type] Spaces around a "text" are dropped.
  * @property {Record<string, string>} [choices] Labels by value; makes the field a list.
  * @property {string} [value] The initial one.
  * @property {string} [hint]
@@ -124,7 +124,7 @@ class ActionDialog {
 
   #values() {
     const entries = this.#fields.map(({ name, type }) => {
-      return [name, type === "lines" ? this.#typed[name] : this.#typed[name].trim()];
+      return [name, (type ?? "text") === "text" ? this.#typed[name].trim() : this.#typed[name]];
     });
     return Object.fromEntries(entries);
   }
@@ -158,6 +158,8 @@ class ActionDialog {
       this.#draw();
     };
     try {
+      const blank = this.#fields.find(({ name, required }) => required && !values[name]);
+      if (blank) throw new Error(`${blank.label}: fill in this field. Spaces alone do not count.`);
       const { signal } = this.#closed;
       const notice = await this.#action.run(values, { signal, report, accepted });
       if (this.#action.staysOpen) {
@@ -230,6 +232,8 @@ class ActionDialog {
     const oninput = (/** @type {Event} */ event) => this.#change(name, valueOf(event));
     const props = { ...common, value, required, oninput, spellcheck: "false", autocomplete: "off" };
     if (type === "lines") return h("textarea", { ...props, rows });
+    // With "off", a browser would still fill in the key that it has saved for signing in.
+    if (type === "password") return h("input", { ...props, type, autocomplete: "new-password" });
     if (!choices) return h("input", { ...props, type: "text" });
     const options = Object.entries(choices).map(([value, text]) => h("option", { value }, text));
     return h("select", props, options);

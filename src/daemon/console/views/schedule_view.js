@@ -19,9 +19,20 @@ export const recurrence = ({ intervalSeconds, cronExpression, timeZone }) =>
     ? `every ${formatDuration(intervalSeconds)}`
     : `${cronExpression} (${timeZone || "UTC"})`;
 
+/** @param {string} when */
+const isCron = (when) => when.startsWith("@") || when.split(/\s+/).length >= 5;
+
+/** @param {string} when @param {string} zone */
+function timingParams(when, zone) {
+  if (isCron(when)) return { cronExpression: when, timeZone: zone || undefined };
+  const example = "an interval such as 5m or 1h30m, or a cron expression such as 0 3 * * *";
+  const intervalSeconds = parseDuration(when, "When", example);
+  if (zone) throw new Error("Time zone: leave it empty for an interval, or use a cron expression.");
+  return { intervalSeconds };
+}
+
 /** @param {Context} context */
 function addSchedule(context) {
-  const isCron = (/** @type {string} */ when) => /^@|\s/.test(when);
   const half = { required: true, isHalf: true };
   openAction(context, {
     title: "Add schedule",
@@ -57,9 +68,7 @@ function addSchedule(context) {
         scheduleName: name,
         queueName: queue,
         msgBody: body,
-        cronExpression: isCron(when) ? when : undefined,
-        intervalSeconds: isCron(when) ? undefined : parseDuration(when, "When"),
-        timeZone: zone || undefined,
+        ...timingParams(when, zone),
       });
       return `Added schedule ${name}.`;
     },
@@ -87,14 +96,14 @@ function columns(context) {
   return [
     { title: "Schedule", class: "name", cell: (row) => row.scheduleName },
     { title: "Queue", class: "name", cell: (row) => link(queueHref(row.queueName), row.queueName) },
-    { title: "When", cell: recurrence },
+    { title: "When", class: "wraps", cell: recurrence },
     {
       title: "Next run",
       cell: (row) => (row.nextTime > 0 ? moment(row.nextTime * 1000, api.now()) : none),
     },
     {
       title: "Body",
-      class: "clipped",
+      class: "clipped fill",
       cell: ({ msgBody }) =>
         msgBody ? h("span.mono", { title: msgBody }, msgBody.slice(0, 200)) : none,
     },

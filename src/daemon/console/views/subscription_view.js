@@ -58,8 +58,9 @@ function actions(context, subscription, backlog) {
       pauseButton(context, name, subscription.pauseSeconds),
       backlog.rewindSeconds > 0 && button("Rewind", () => rewindQueue(context, backlog)),
       button("Purge", () => purgeQueue(context, backlog), "danger"),
-      button("Delete subscription", () => unsubscribe(context, subscription), "danger"),
     ],
+    rights.mayUnsubscribe(subscription) &&
+      button("Delete subscription", () => unsubscribe(context, subscription), "danger"),
   ];
 }
 
