@@ -5,6 +5,7 @@ import { openAction, Warning } from "./dialog.js";
 import { h } from "./dom.js";
 import { ApiError, explain } from "./errors.js";
 import { counted, span, time } from "./format.js";
+import { loadFeeders } from "./inventory.js";
 import { isSqsId, splitSubscription, subscriptionParams } from "./names.js";
 import { heldBy } from "./rates.js";
 import { href, queueHref } from "./router.js";
@@ -202,7 +203,9 @@ export function purgeQueue(context, queue) {
     title: `Purge ${queueName}?`,
     confirm: "Purge",
     isDestructive: true,
-    text: "A purge deletes all messages, and cannot be undone.",
+    text:
+      "A purge deletes all messages, and cannot be undone." +
+      (queue.results ? " Waiting and running jobs of its tickets will fail." : ""),
     preview: contentsOf(context, queueName),
     command: () => command("queue purge", [queueName]),
     async run() {
@@ -210,6 +213,18 @@ export function purgeQueue(context, queue) {
       return `Purged ${queueName}.`;
     },
   });
+}
+
+/** @param {Context} context @param {string} queueName @param {AbortSignal} signal */
+async function feederRemark(context, queueName, signal) {
+  const namedMax = 10;
+  const { names, isPartial } = await loadFeeders(context, queueName, signal);
+  const others = names.splice(namedMax);
+  if (others.length > 0) names.push(`and ${counted(others.length, "other")}`);
+  return [
+    names.length > 0 && [" These feed it, and will fail: ", h("strong", names.join(", ")), "."],
+    isPartial && " Could not list everything that feeds it.",
+  ];
 }
 
 /** @param {Context} context @param {QueueDetails} queue */
@@ -222,7 +237,11 @@ export function deleteQueue(context, queue) {
     text:
       `The queue is deleted with all its messages${queue.results ? ", tickets and results" : ""}. ` +
       "This cannot be undone.",
-    preview: contentsOf(context, queueName),
+    preview: (values, signal) =>
+      Promise.all([
+        contentsOf(context, queueName)?.(values, signal),
+        feederRemark(context, queueName, signal),
+      ]),
     command: () => command("queue delete", [queueName]),
     async run() {
       await context.api.change("DeleteQueue", { queueName });

@@ -106,6 +106,31 @@ export async function loadSchedules({ api }, signal) {
   return [...all.values()];
 }
 
+/**
+ * Names the subscriptions and schedules that send to a queue, as far as the key may list them.
+ * @param {Context} context
+ * @param {string} queueName
+ * @param {AbortSignal} signal
+ */
+export async function loadFeeders(context, queueName, signal) {
+  const isIt = (/** @type {string} */ name) => name.toLowerCase() === queueName.toLowerCase();
+  const request = { ...subscriptionList, params: { allTopics: true } };
+  /** @type {[{items: Subscription[], isPartial: boolean} | undefined, Schedule[] | undefined]} */
+  const [subscriptions, schedules] = await Promise.all([
+    list(context, request, () => {}, signal).catch(() => undefined),
+    loadSchedules(context, signal).catch(() => undefined),
+  ]);
+  const names = [
+    ...(subscriptions?.items ?? [])
+      .filter(({ protocol, endpoint }) => protocol === "queue" && isIt(endpoint))
+      .map((each) => `subscription ${each.subscriptionName}`),
+    ...(schedules ?? [])
+      .filter((each) => isIt(each.queueName))
+      .map((each) => `schedule ${each.scheduleName}`),
+  ];
+  return { names, isPartial: !subscriptions || subscriptions.isPartial || !schedules };
+}
+
 /** @param {Api} api @param {AbortSignal} signal @returns {Promise<Key[]>} */
 export async function loadKeys(api, signal) {
   const request = { action: "ListKeys", member: "keyList", params: { limit: 200 } };
