@@ -148,6 +148,7 @@
  * @property {boolean} [blocked]
  * @property {Holder} [holder]
  * @property {number} [inFlightSeconds]
+ * @property {boolean} [isJob] Whether its queue keeps results. The console adds this.
  */
 
 /** @typedef {{consumerName: string, address: string, keyId: string, program: string}} Holder */
@@ -161,7 +162,7 @@
  */
 
 /**
- * @typedef {Record<"bodyStart" | "outcome" | "reason", string>
+ * @typedef {Record<"msgId" | "bodyStart" | "outcome" | "reason", string> & {inputBase64?: string}
  *   & {job: number, attempts: number, outputCut?: boolean, stderr?: string}} JobResult
  */
 
