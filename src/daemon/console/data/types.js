@@ -319,6 +319,7 @@
  * @property {number} timeMs
  * @property {string} namespaceName
  * @property {string} keyId
+ * @property {string} [keyLabel]
  * @property {string} [parentKeyId]
  * @property {string} client
  * @property {string} actionName
