@@ -22,7 +22,8 @@ import { button, card, facts, heading, link, loading, none, stats } from "./widg
 
 /** @param {Subscription} subscription @param {number} now */
 function delivery(subscription, now) {
-  const { deadLetterQueueName: dead, failingSince, nextAttemptTime, filterPolicy } = subscription;
+  const { deadLetterQueueName: dead, failingSince, filterPolicy } = subscription;
+  const nextAttemptTime = !subscription.pauseSeconds && subscription.nextAttemptTime;
   return card(
     "Delivery",
     {},
@@ -49,6 +50,7 @@ function actions(context, subscription, backlog) {
       button("Test", () => testSubscription(context, subscription), "primary"),
     mayManage && button("Edit", () => editSubscription(context, subscription)),
     (isPushed(protocol) || backlog.delayMsgNum > 0) &&
+      !subscription.pauseSeconds &&
       rights.may("receive", name) &&
       button("Retry now", () => retryNow(context, subscription)),
     dead &&
