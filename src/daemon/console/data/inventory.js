@@ -2,7 +2,7 @@
 
 /** @import { Api } from "./api.js" */
 /** @import { Params } from "./signing.js" */
-/** @import { Context, Key, Namespace, Queue, Schedule, Subscription, Topic } from "./types.js" */
+/** @import { Context, Namespace, Queue, Schedule, Subscription, Topic } from "./types.js" */
 
 /**
  * @typedef {object} Inventory
@@ -129,12 +129,6 @@ export async function loadFeeders(context, queueName, signal) {
       .map((each) => `schedule ${each.scheduleName}`),
   ];
   return { names, isPartial: !subscriptions || subscriptions.isPartial || !schedules };
-}
-
-/** @param {Api} api @param {AbortSignal} signal @returns {Promise<Key[]>} */
-export async function loadKeys(api, signal) {
-  const request = { action: "ListKeys", member: "keyList", params: { limit: 200 } };
-  return (await list({ api }, request, () => {}, signal)).items;
 }
 
 /** @param {Api} api @param {AbortSignal} signal */

@@ -3,7 +3,6 @@
 import { command } from "./command.js";
 import { h } from "./dom.js";
 import { bytes, clientAddress, count, counted, span, time } from "./format.js";
-import { loadKeys } from "./inventory.js";
 import { sleep } from "./polling.js";
 import { href, hrefWith, numberParam, param } from "./router.js";
 import { pager, range, table } from "./table.js";
@@ -35,7 +34,7 @@ import {
 const pageSize = 50;
 const typingPauseMs = 200;
 const auditRequestsMax = 5; // With a filter, a page may be empty and still have a successor.
-const auditFilters = { action: "Action", target: "Target", key: "Key id or name" };
+const auditFilters = { action: "Action", target: "Target", key: "Key id, name or description" };
 
 /** @param {string} label @param {number} length @param {number} total */
 function offsetPager(label, length, total) {
@@ -184,8 +183,8 @@ async function keys(context, signal) {
   ];
 }
 
-/** @param {Key[]} keys @returns {Column<AuditRecord>[]} */
-const auditColumns = (keys) => [
+/** @type {Column<AuditRecord>[]} */
+const auditColumns = [
   { title: "Time", cell: (record) => time(record.timeMs) },
   { title: "Action", cell: (record) => h("strong", record.actionName) },
   {
@@ -197,11 +196,10 @@ const auditColumns = (keys) => [
   {
     title: "By",
     class: "whole",
-    cell({ keyId, parentKeyId, client }) {
+    cell({ keyId, keyLabel, parentKeyId, client }) {
       if (!keyId) return h("span.muted", "the broker");
-      const key = keys.find((each) => each.keyId === (parentKeyId || keyId));
       return [
-        key && (key.keyName ? h("div", key.keyName) : h("div.muted", key.description)),
+        keyLabel && h("div.wraps", keyLabel),
         h("div.mono", parentKeyId || keyId),
         parentKeyId && h("div.muted", "with temporary key ", h("span.mono", keyId)),
         h("div.muted", clientAddress(client)),
@@ -211,21 +209,15 @@ const auditColumns = (keys) => [
 ];
 
 /** @type {Section} */
-async function audit({ api, rights, namespace }, signal) {
+async function audit({ api, rights }, signal) {
   if (!rights.isAdmin)
     return () =>
       h("div.card", empty("This key cannot read the audit log", "That needs the role admin."));
-  const [actionName, target, key] = Object.keys(auditFilters).map(
+  const [actionName, target, keyId] = Object.keys(auditFilters).map(
     (name) => param(name).trim() || undefined,
   );
-  const isFiltered = Boolean(actionName ?? target ?? key);
+  const isFiltered = Boolean(actionName ?? target ?? keyId);
   if (isFiltered) await sleep(typingPauseMs, signal);
-  const keys = await loadKeys(api, signal);
-  // An id comes before a name, and the names of this namespace before those of others.
-  const named = keys.some((each) => each.keyId === key)
-    ? []
-    : keys.filter((each) => key && each.keyName === key);
-  const keyId = (named.find((each) => each.namespaceName === namespace) ?? named[0])?.keyId ?? key;
   /** @type {AuditRecord[]} */
   const records = [];
   /** @type {{recordList: AuditRecord[], next?: Wide, retentionSeconds: number}} */
@@ -245,7 +237,7 @@ async function audit({ api, rights, namespace }, signal) {
     "--key": keyId,
   });
   const advice = isFiltered
-    ? "A filter must match the whole action, target, key id or key name."
+    ? "A filter must match the whole action or target, or a whole id or name under By."
     : "Each change to a queue, topic, key or node leaves a record.";
   return () =>
     card(
@@ -258,7 +250,7 @@ async function audit({ api, rights, namespace }, signal) {
         ),
       ),
       records.length > 0
-        ? table("Audit log", auditColumns(keys), records, (record) => record.number)
+        ? table("Audit log", auditColumns, records, (record) => record.number)
         : empty("No records", advice),
       (page.next !== undefined || param("before")) &&
         pager("Audit log", `${counted(records.length, "record")}, newest first`, {
