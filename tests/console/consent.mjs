@@ -92,7 +92,7 @@ export const always = {
     await tab.button("Save anyway", tab.dialog).click();
     await tab.notice();
     const checks = tab.calls.filter(isSaved).map((call) => call.refuseLoss);
-    assert.deepEqual(checks, ["true", "true", undefined]);
+    assert.deepEqual(checks, ["true", "true", "true", undefined]);
     await broker.cmq("publish", "news", "6");
     assert.equal(await bodiesIn(broker, "news.all"), "5\n6");
   },

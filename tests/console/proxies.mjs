@@ -13,8 +13,14 @@ import { eventually } from "./waiting.mjs";
 
 const unpacked = fileURLToPath(new URL("../../build/nginx", import.meta.url)); // by `make deps`
 
-/** Runs `body` with the origin of an nginx that has these upstreams, by location. */
-async function withNginx(home, upstreams, body) {
+/**
+ * Runs `body` with the origin of an nginx that has these upstreams, by location. With `identity`,
+ * the folder of a broker's certificate and key, it serves HTTPS.
+ */
+export async function withNginx(home, upstreams, body, identity) {
+  const tls = identity
+    ? `ssl; ssl_certificate ${identity}/certificate.pem; ssl_certificate_key ${identity}/key.pem`
+    : "";
   const socket = join(home, "nginx.sock");
   const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
     (kind) => `${kind}_temp_path nginx-${kind};`,
@@ -26,7 +32,7 @@ async function withNginx(home, upstreams, body) {
     join(home, "nginx.conf"),
     `daemon off; master_process off; pid nginx.pid; events {}
      http { access_log off; ${folders.join(" ")}
-            server { listen unix:${socket}; ${locations.join(" ")} } }`,
+            server { listen unix:${socket} ${tls}; ${locations.join(" ")} } }`,
   );
   const nginx = launch("nginx", ["-p", home, "-c", "nginx.conf", "-e", "stderr"], {
     env: { PATH: `${unpacked}:${process.env.PATH}:/usr/sbin` },
@@ -38,7 +44,7 @@ async function withNginx(home, upstreams, body) {
   try {
     await once(relay.listen(0, "127.0.0.1"), "listening");
     await eventually(() => assert.ok(existsSync(join(home, "nginx.pid"))));
-    await body(`http://127.0.0.1:${relay.address().port}`);
+    await body(`${identity ? "https" : "http"}://127.0.0.1:${relay.address().port}`);
   } finally {
     relay.close();
     nginx.kill("SIGKILL");

@@ -7,6 +7,7 @@ import { delimiter, join } from "node:path";
 import { load } from "../amazon/packages.mjs";
 import * as actions from "./actions.mjs";
 import * as consent from "./consent.mjs";
+import * as dialogs from "./dialogs.mjs";
 import * as findings from "./findings.mjs";
 import * as keyboard from "./keyboard.mjs";
 import * as keys from "./keys.mjs";
@@ -85,6 +86,7 @@ const files = {
   screens,
   actions,
   consent,
+  dialogs,
   repairs,
   repeats,
   statements,
