@@ -8,6 +8,7 @@ import { load } from "../amazon/packages.mjs";
 import * as actions from "./actions.mjs";
 import * as consent from "./consent.mjs";
 import * as dialogs from "./dialogs.mjs";
+import * as dependents from "./dependents.mjs";
 import * as findings from "./findings.mjs";
 import * as keyboard from "./keyboard.mjs";
 import * as keys from "./keys.mjs";
@@ -90,6 +91,7 @@ const files = {
   repairs,
   repeats,
   statements,
+  dependents,
   findings,
   losses,
   keyboard,
