@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { load } from "../amazon/packages.mjs";
 import * as actions from "./actions.mjs";
+import * as alarms from "./alarms.mjs";
 import * as consent from "./consent.mjs";
 import * as dialogs from "./dialogs.mjs";
 import * as dependents from "./dependents.mjs";
@@ -93,6 +94,7 @@ const files = {
   statements,
   dependents,
   findings,
+  alarms,
   losses,
   keyboard,
   markup,
