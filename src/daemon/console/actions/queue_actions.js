@@ -84,7 +84,7 @@ function editCommand(queue, values) {
 /**
  * Changes the settings of a queue or subscription. Until the user has confirmed, it throws a Warning
  * in place of a change that would drop messages, also those that a rewind could restore. If the
- * loss has grown by then, it warns again, but only once: a busy queue could never be saved otherwise.
+ * loss has grown by then, it warns again, but only once: on a busy queue it never stops growing.
  * @param {Context} context
  * @param {Task} task
  * @param {string} name
