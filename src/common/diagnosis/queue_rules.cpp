@@ -173,7 +173,9 @@ bool check_link(Report& report, const QueueFacts& link) {
     if (link.type == Type::schedule) {
         report.add(link, {"schedule-fails", what, "its messages are not sent", remedy});
     } else if (link.type == Type::subscription) {
-        std::string why = "its messages pile up, within its retention and its limits";
+        std::string why = link.messages > 0
+                              ? "its messages pile up, within its retention and its limits"
+                              : "no message waits now, but the next may fail, too";
         if (report.lacks_queue(link.space, link.target))
             why += "; with SNS they are dropped at once";
         report.add(link, {"subscription-fails", what, why, remedy});

@@ -104,9 +104,21 @@ void Pushing::hear(engine::PushNews news) {
 
 void Pushing::serve(engine::Engine& engine) {
     loops_.post([this, &engine] {
+        engine_ = &engine;
         push_ = std::make_unique<push::Push>(ports_to(engine), time_scale_, *figures_);
         for (auto& news : std::exchange(early_, {})) push_->hear(std::move(news));
     });
+}
+
+/// Reports the delivery of a message that was never stored, and so has no handle. If that does not
+/// reach the log, the last error stays until the next delivery or test.
+void Pushing::clear_failure(broker::Namespace space, const std::string& queue,
+                            std::function<void()> done) {
+    if (!engine_) return done();
+    const broker::Command report{broker::space_of(space, broker::Kind::subscription),
+                                 broker::Settle{queue, {0}, {}, 0, 0, {}}};
+    engine_->submit(engine::request_of(report, {}),
+                    [done = std::move(done)](const broker::Answer&) { done(); });
 }
 
 void Pushing::test(broker::Namespace space, const broker::SubscriptionView& subscription,
@@ -128,10 +140,11 @@ void Pushing::test(broker::Namespace space, const broker::SubscriptionView& subs
     aimed.confirmation = subscription.attributes.confirmation;
     aimed.links = subscription.attributes.links;
     aimed.old_secret = subscription.old_secret;
-    loops_.post([this, space, aimed, done = std::move(done)] {
+    const bool has_failed = !subscription.failure.empty();
+    loops_.post([this, space, aimed, has_failed, done = std::move(done)] {
         const auto begun = clock_.steady();
         auto letter = push::test_letter(aimed, clock_.wall());
-        const auto answered = [this, aimed, done, begun,
+        const auto answered = [this, space, aimed, has_failed, done, begun,
                                sent = letter ? push::shown(*letter) : broker::Tested{}](
                                   const Result<net::HttpClient::Response>& response) {
             auto tested = sent;
@@ -140,7 +153,9 @@ void Pushing::test(broker::Namespace space, const broker::SubscriptionView& subs
             if (response) tested.answer = push::shown_answer(aimed, response->body);
             tested.took =
                 std::chrono::duration_cast<std::chrono::milliseconds>(clock_.steady() - begun);
-            done({broker::Reply{std::move(tested)}, {}});
+            const auto reply = [done, tested] { done({broker::Reply{tested}, {}}); };
+            has_failed&& tested.failure.empty() ? clear_failure(space, aimed.queue, reply)
+                                                : reply();
         };
         if (!letter) return answered(tl::unexpected(letter.error()));
         letter->space =

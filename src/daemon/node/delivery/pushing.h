@@ -24,7 +24,7 @@ public:
 
     void hear(engine::PushNews news);  // any thread, also before serve()
     void serve(engine::Engine& engine);
-    /// Any thread; `done` is called once, from any.
+    /// Any thread; `done` is called once, from any. Success clears the subscription's last error.
     void test(broker::Namespace space, const broker::SubscriptionView& subscription,
               engine::Continuation done);
     void know(const broker::DirectoryView& directory);  // nothing is pushed to nodes; any thread
@@ -42,6 +42,8 @@ private:
     void send(push::Letter letter, std::function<bool()> is_wanted,
               net::HttpClient::Answered answered);
     push::Push::Ports ports_to(engine::Engine& engine);
+    void clear_failure(broker::Namespace space, const std::string& queue,
+                       std::function<void()> done);
 
     const Clock& clock_;
     const bool private_networks_;
@@ -50,6 +52,7 @@ private:
     net::HttpPool pool_;
     const double time_scale_;
     std::unique_ptr<push::Push> push_;     // the thread's own
+    engine::Engine* engine_ = nullptr;     // the same; set by `serve`
     std::vector<engine::PushNews> early_;  // the same: news from before `serve`
     const std::shared_ptr<push::Figures> figures_ = std::make_shared<push::Figures>();
 };
