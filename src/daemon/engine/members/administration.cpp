@@ -357,8 +357,10 @@ broker::NodeView Administration::view_of(const broker::NodeEntry& node,
                 : peer->voter ? broker::NodeRole::voter
                               : broker::NodeRole::learner;
     view.lag = status.commit.value - std::min(status.commit, peer->match).value;
-    view.in_sync = peer->in_sync && peer->heard;
-    view.state = !peer->heard               ? broker::NodeState::down
+    // Raft gives each voter a new election timeout under a new leader, even the leader that died.
+    const bool is_up = peer->heard && (is_self || !peer->voter || group_.formats.known_by(id));
+    view.in_sync = peer->in_sync && is_up;
+    view.state = !is_up                     ? broker::NodeState::down
                  : peer->in_sync || is_self ? broker::NodeState::up
                                             : broker::NodeState::catching_up;
     if (view.state != broker::NodeState::catching_up) return view;
