@@ -54,19 +54,20 @@ const isCalm = ({ findingList, unchecked }) =>
 /**
  * @param {Context} context
  * @param {Diagnosis} diagnosis
- * @param {string | false} trouble What the page marks in red, although it is not a finding.
+ * @param {string[]} troubles What the page marks in red, with or without a finding.
  */
-export function calmBadge({ rights }, diagnosis, trouble) {
+export function statusBadges({ rights }, diagnosis, troubles) {
   const { length } = diagnosis.findingList;
   const calm = rights.isOperator
     ? badge("Nothing needs attention", "good")
     : badge("No problems that this key can see");
-  return (
+  return [
+    troubles.map((trouble) => badge(trouble, "bad")),
     isCalm(diagnosis) && [
-      trouble ? badge(trouble, "bad") : calm,
+      troubles.length === 0 && calm,
       length > 0 && link(hrefWith({ attention: "all" }), counted(length, "suggestion")),
-    ]
-  );
+    ],
+  ];
 }
 
 /** @param {Finding} finding */

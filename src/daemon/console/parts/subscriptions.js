@@ -43,8 +43,7 @@ export function filter({
 }
 
 /** @param {Subscription} subscription */
-export function lastError({ failure, snsConfirmation, paused, pauseSeconds }) {
-  if (paused || pauseSeconds) return badge("paused", "warning");
+export function lastError({ failure, snsConfirmation }) {
   if (snsConfirmation === "pending") return badge("awaits confirmation", "warning");
   if (snsConfirmation === "unsubscribed") return badge("unsubscribed", "warning");
   return failure && h("span.problem", { title: failure }, failure);
@@ -71,8 +70,9 @@ export function subscriptionColumns({ api, rates }, topic) {
       title: "Subscription",
       class: "name",
       sortBy: (row) => row.subscriptionName,
-      cell: ({ subscriptionName: name, failureSummary }) => [
+      cell: ({ subscriptionName: name, paused, pauseSeconds, failureSummary }) => [
         link(queueHref(name), name.slice(isOneTopic ? topic.length + 1 : 0)),
+        Boolean(paused || pauseSeconds) && [" ", badge("paused", "warning")],
         dropBadge({ failureSummary }, api.now()),
       ],
     },

@@ -2,10 +2,10 @@
 
 import {
   attentionCard,
-  calmBadge,
   diagnose,
   findingBadges,
   namesWithShownDrops,
+  statusBadges,
 } from "./attention.js";
 import { sparkline, trafficCharts } from "./charts.js";
 import { h } from "./dom.js";
@@ -240,8 +240,11 @@ export function overviewView(context) {
       const named = diagnosis ? namesWithShownDrops(context, diagnosis) : [];
       const drops = inventory && recentDropsCard(inventory, named, context.api.now());
       const isFailing = inventory?.subscriptions.some((each) => each.failure && !each.paused);
-      const trouble = drops ? "Messages were dropped" : Boolean(isFailing) && "A delivery failed";
-      const badges = diagnosis && inventory && calmBadge(context, diagnosis, trouble);
+      const troubles = [
+        ...(drops ? ["Messages were dropped"] : []),
+        ...(isFailing ? ["A delivery failed"] : []),
+      ];
+      const badges = diagnosis && inventory && statusBadges(context, diagnosis, troubles);
       return [
         heading({ title: "Overview", badges, actions }),
         !isSearching && diagnosis && attentionCard(context, diagnosis),
