@@ -1,5 +1,6 @@
 // `cmq audit` shows who changed what, and `cmq audit retention` how long that is kept.
 #include <algorithm>
+#include <utility>
 
 #include "cli/print.h"
 #include "cli/text.h"
@@ -18,7 +19,8 @@ const std::vector<Column> audit_columns{{"number", "NUMBER", 0, true},
                                         {"action", "ACTION"},
                                         {"target", "TARGET", 0, false, true},
                                         {"detail", "DETAIL"},
-                                        {"parent_key", "PARENT KEY", 0, true, true}};
+                                        {"parent_key", "PARENT KEY", 0, true, true},
+                                        {"key_label", "KEY LABEL", 0, true}};
 
 constexpr broker::Range audit_lines{1, 1'000'000, 100};
 
@@ -38,7 +40,7 @@ struct ShowAudit final : Command {
             .offers(Offer::name_space);
         arguments
             .option("--key", key,
-                    "only changes made with this key (an id or a name) or its temporary keys")
+                    "only changes by this key (id, name or description) or its temporary keys")
             .placeholder("ID")
             .offers(Offer::key);
         arguments.option("--action", action, "only this API action, such as DeleteQueue")
@@ -69,25 +71,24 @@ struct ShowAudit final : Command {
             from = CMQ_TRY(
                 config::parse_time("--since", *since, context.err, ", or a duration such as 10m"));
         auto client = CMQ_TRY(context.connect());
-        if (key) {
-            // A namespace also has records of operators, whose keys are in another one.
-            const auto id = resolve_key_id(context, client.tenants(), *key, space);
-            if (!id && id.error().code != Code::not_found) return tl::unexpected(id.error());
-            if (id) key = *id;
-        }
         if (ago) from = client.broker_time() - *ago;
         const auto wanted = static_cast<std::size_t>(count);
         auto records = CMQ_TRY(latest(client, wanted + 1));
+        if (records.empty() && key) {
+            // A broker of an older release finds only ids.
+            const auto id = resolve_key_id(context, client.tenants(), *key, space);
+            if (!id && id.error().code != Code::not_found) return tl::unexpected(id.error());
+            if (id && std::exchange(key, *id) != *id) records = CMQ_TRY(latest(client, wanted + 1));
+        }
         if (records.size() > wanted) {
             context.err << "cmq: earlier records are left out; see --count\n";
             records.resize(wanted);
         }
         if (records.empty() && key && !key->starts_with("AKID"))
-            context.err << "cmq: no record has the key id " << in_quotes(*key)
-                        << "; for a name in another namespace, add --namespace; for a deleted or "
-                           "rotated key, give its id\n";
+            context.err << "cmq: no record has the key id or label " << in_quotes(*key)
+                        << "; give the whole name, or the description of a key without a name\n";
         std::ranges::reverse(records);
-        Table table{"records", audit_columns, {}, audit_columns.size() - 1};
+        Table table{"records", audit_columns, {}, audit_columns.size() - 2};
         const bool is_brief = form.format == Format::table && !form.is_wide;
         for (const auto& record : records) {
             const auto who = is_brief && !record.parent_key.empty()
@@ -96,7 +97,7 @@ struct ShowAudit final : Command {
             table.rows.push_back({record.number, record.at, or_none(record.namespace_name),
                                   or_none(who), or_none(client_address(record.client, form.format)),
                                   record.action, or_none(record.target), or_none(record.detail),
-                                  or_none(record.parent_key)});
+                                  or_none(record.parent_key), or_none(record.key_label)});
         }
         print(context.out, table, form);
         return {};

@@ -84,7 +84,7 @@ export const fullRunOnly = {
 
   async "the audit log finds a description, and the name of a rotated and deleted key"(test) {
     const broker = await test.broker();
-    const alice = await broker.createKey("--description", "alice", "--allow", "manage:*");
+    const alice = await broker.createKey("alice", "--allow", "manage:*");
     const deploy = await broker.createKey("--name", "deploy", "--allow", "manage:*");
     const tab = await test.console(broker);
     await tab.call(alice, { Action: "CreateQueue", queueName: "hers" });

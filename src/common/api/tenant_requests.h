@@ -81,6 +81,9 @@ struct AuditRecord {
     std::string action{};          // the name of the API action
     std::string target{}, detail{};
     std::string parent_key{};  // if `key` is temporary, the key that created it. Since version 16
+    // The fields below exist since format version 21.
+    std::string key_label{};  // the name, or else the description, of `key` or of its parent
+    Namespace key_space{};    // the namespace of the key that has this label; not sent in answers
     friend bool operator==(const AuditRecord&, const AuditRecord&) = default;
 };
 
@@ -110,7 +113,7 @@ struct SetAuditRetention {
 /// Asks for a page of the audit log. A page may be short or empty even if more records follow.
 struct ListAudit {
     std::optional<std::string> space{};     // namespace filter; nothing: all the caller may see
-    std::string key{}, action{}, target{};  // filters; an empty filter matches any record
+    std::string key{}, action{}, target{};  // filters; empty: any. `key` is an id or a label
     Stamp from{};                           // only records from this wall-clock time on
     std::optional<std::uint64_t> before{};  // page cursor: lists only records numbered below it
     std::uint64_t limit = audit_page.usual;

@@ -25,7 +25,8 @@ void log_audit(const broker::AuditRecord& record) {
                           {"action", record.action},
                           {"target", record.target},
                           {"detail", record.detail},
-                          {"parent_key", record.parent_key}});
+                          {"parent_key", record.parent_key},
+                          {"key_label", record.key_label}});
 }
 
 void log_drops(const broker::QueueLedger& drops) {

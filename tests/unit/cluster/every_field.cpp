@@ -106,6 +106,9 @@ void constrain(broker::ShardState& state) {
     for (auto& member : state.report.members) member.view.health.reset();  // the same
 }
 void constrain(broker::Moved& moved) { moved.pending = 0; }  // the same
+void constrain(broker::AuditPage& page) {
+    for (auto& record : page.records) record.key_space = {};  // the same
+}
 void constrain(broker::KeyChanged& changed) {
     changed.unlisted_shards.clear();      // the same
     changed.view.unknown_rights.clear();  // only a client has any

@@ -24,14 +24,34 @@ AuditRecord with_wall_time(const Core& core, AuditRecord record) {
     return record;
 }
 
-std::string audited_parent(const Core& core, std::string_view key) {
+/// Returns a record with only the label and namespace that the key `id` has now, if it has a label.
+/// A rotation moves the name of a key to its successor.
+AuditRecord current_label(const Core& core, std::string_view id) {
+    const auto* row = core.tenants.find_key(id);
+    while (row && row->key.name.empty()) {
+        const auto* next = core.tenants.find_key(row->key.successor);
+        if (!next || next->key.space != row->key.space) break;
+        row = next;
+    }
+    if (!row || (row->key.name.empty() && row->key.description.empty())) return {};
+    return {.key_label = row->key.name.empty() ? row->key.description : row->key.name,
+            .key_space = row->key.space};
+}
+
+/// Returns a record with only what the log keeps about the caller's key, besides its id.
+AuditRecord author_of(const Core& core, std::string_view key) {
     const auto* row = core.format >= ledger_format ? core.tenants.find_key(key) : nullptr;
-    return row ? row->key.parent : std::string();
+    if (!row) return {};
+    const auto& parent = row->key.parent;
+    AuditRecord author;
+    if (core.format >= format_21) author = current_label(core, parent.empty() ? key : parent);
+    author.parent_key = parent;
+    return author;
 }
 
 void add_audit_record(Core& core, const Context& context, std::string_view client,
-                      AuditSummary summary, std::string parent_key = {}) {
-    if (parent_key.empty()) parent_key = audited_parent(core, context.key);
+                      AuditSummary summary, std::optional<AuditRecord> author = {}) {
+    if (!author) author = author_of(core, context.key);
     const auto* space = core.tenants.find(summary.space);
     const auto shard = core.shards.has_several() ? core.shards.id() : ShardId{};
     const auto most = core.format >= ledger_format ? audit_detail_bytes_max : audit_text_bytes_max;
@@ -44,7 +64,9 @@ void add_audit_record(Core& core, const Context& context, std::string_view clien
                             .action = cut_for_audit(std::move(summary.action)),
                             .target = cut_for_audit(std::move(summary.target)),
                             .detail = cut_for_audit(std::move(summary.detail), most),
-                            .parent_key = std::move(parent_key)},
+                            .parent_key = std::move(author->parent_key),
+                            .key_label = std::move(author->key_label),
+                            .key_space = author->key_space},
                            shard, core.store.time.wall(context.now));
     core.audit_log.announce(with_wall_time(core, record));
     core.audit_log.expire(audit_horizon(core, std::min(context.now, core.clock)),
@@ -114,11 +136,26 @@ tl::expected<std::optional<Namespace>, Refusal> audited_namespace(
     return space;
 }
 
-bool matches_audit(const AuditRecord& record, const ListAudit& question) {
-    return (question.key.empty() || record.key == question.key ||
-            record.parent_key == question.key) &&
-           (question.action.empty() || equal_ignoring_case(record.action, question.action)) &&
-           (question.target.empty() || equal_ignoring_case(record.target, question.target));
+/// Returns the record as `who` sees it, if it matches. A key is found by the label that it had
+/// then, and by its current one. Only operators see the labels of another namespace's keys.
+std::optional<AuditRecord> match_audit(const Core& core, const Authority& who,
+                                       const AuditRecord& record, const ListAudit& question) {
+    const auto matches = [](const std::string& text, const std::string& filter) {
+        return filter.empty() || equal_ignoring_case(text, filter);
+    };
+    if (!matches(record.action, question.action) || !matches(record.target, question.target))
+        return std::nullopt;
+    const auto visible_label = [&who](const AuditRecord& of) {
+        return who.is_operator() || of.key_space == who.space ? of.key_label : std::string();
+    };
+    const auto& permanent = record.parent_key.empty() ? record.key : record.parent_key;
+    const auto then = visible_label(record), now = visible_label(current_label(core, permanent));
+    if (record.key != question.key && permanent != question.key && !matches(then, question.key) &&
+        !matches(now, question.key))
+        return std::nullopt;
+    auto shown = with_wall_time(core, record);
+    shown.key_label = record.key_label.empty() ? now : then;
+    return shown;
 }
 
 /// Whether a file changed the key. The same secret may have been sealed anew.
@@ -174,8 +211,9 @@ Outcome list_audit(Core& core, std::string_view key, Stamp now, const ListAudit&
         if (page.records.size() == limit || seen == audit_scan_max || bytes > audit_page_bytes_max)
             break;
         before = record->number;
-        if (!matches_audit(*record, question)) continue;
-        page.records.push_back(with_wall_time(core, *record));
+        auto shown = match_audit(core, who, *record, question);
+        if (!shown) continue;
+        page.records.push_back(*std::move(shown));
         bytes += record->detail.size();
     }
     page.next = before;
@@ -188,7 +226,7 @@ CommandAudit::CommandAudit(Core& core, const Command& command) : core_(core), co
         if (const auto* row = core.tenants.find(deleted_.number)) deleted_.name = row->name;
     }
     if (holds<DeleteKey>(command.action))
-        parent_key_ = audited_parent(core, command.caller.substr(command.caller.find(' ') + 1));
+        author_ = author_of(core, command.caller.substr(command.caller.find(' ') + 1));
     if (const auto* drop = std::get_if<DropNode>(&command.action);
         drop && core.format >= ledger_format)
         for (const auto& entry : core.directory.nodes())
@@ -221,7 +259,7 @@ void CommandAudit::record(const Context& context, const Reply& reply) const {
         summary->detail = *backup_end_;
     }
     const auto client = command_.caller.substr(0, command_.caller.find(' '));
-    add_audit_record(core_, context, client, *std::move(summary), parent_key_);
+    add_audit_record(core_, context, client, *std::move(summary), author_);
 }
 
 void CommandAudit::record_file(const Context& context, NodeId node) const {

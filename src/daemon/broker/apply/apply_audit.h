@@ -38,7 +38,7 @@ private:
     // The audit record needs the facts below, which the command's reply does not contain.
     std::vector<KeyRow> keys_;  // all access keys, as they were before a DeclareKeys command
     NamespaceView deleted_;     // the namespace that a DeleteNamespace command deletes
-    std::string parent_key_;    // the key that issued the caller's key, saved before any deletion
+    std::optional<AuditRecord> author_;  // who deletes a key, which may be the caller's own
     /// The detail of the record, if the command removes a node that only takes backups.
     std::optional<std::string> backup_end_;
 };

@@ -65,6 +65,7 @@ private:
             visit(v.record.at, v.record.namespace_name, v.record.key, v.record.client);
             visit(v.record.action, v.record.target, v.record.detail);
             visit.since(ledger_format, v.record.parent_key);
+            visit.since(format_21, v.record.key_label, v.record.key_space);
         }
     };
 
