@@ -34,6 +34,25 @@ std::string kept_text(std::string_view text) {
     return kept;
 }
 
+/// Replaces the API's name of a part of a message with the manual's words, since people read it.
+std::string in_plain_words(std::string text) {
+    constexpr auto words = std::to_array<std::pair<std::string_view, std::string_view>>({
+        {"msgTag", "tags"},
+        {"dedupId", "deduplication id"},
+        {"msgGroup", "group"},
+        {"msgPriority", "priority"},
+        {"msgBody", "body"},
+        {"msgAttributeName", "attribute name"},
+        {"msgAttributeValue", "attribute value"},
+        {"routingKey", "routing key"},
+        {"delaySeconds", "delay"},
+    });
+    for (const auto& [name, plain] : words)
+        if (const auto at = text.find(name); at != std::string::npos)
+            text.replace(at, name.size(), plain);
+    return text;
+}
+
 void describe_refusal(broker::RecentRefusal& entry, const broker::Refusal& refusal) {
     const auto rows = api::error_table();
     const auto row = std::ranges::find(rows, api::ErrorId(refusal.reason), &api::ErrorRow::id);
@@ -44,8 +63,9 @@ void describe_refusal(broker::RecentRefusal& entry, const broker::Refusal& refus
         entry.detail = row->sentence.empty() || row->sentence.find("KIND") != std::string::npos
                            ? row->text
                            : row->sentence;
-    if (!refusal.field.empty() && !refusal.field.ends_with("Name"))
-        entry.detail += ": " + refusal.field;
+    const auto field = in_plain_words(refusal.field);
+    if (!field.empty() && !field.ends_with("Name") && entry.detail.find(field) == std::string::npos)
+        entry.detail += ": " + field;
     if (refusal.reason == broker::Reason::not_permitted)
         entry.detail = "the client was told \"" + refusal.field + "\"; the log names its key";
     if (refusal.field.starts_with(broker::files_missing_note))
@@ -117,6 +137,7 @@ void RefusalLog::add(std::string_view action, broker::RecentRefusal refusal, Ste
     refusal.is_topic = action.ends_with("PublishMessage");
     refusal.is_receive = action.ends_with("ReceiveMessage");
     refusal.is_delete = action.ends_with("DeleteMessage");
+    refusal.detail = in_plain_words(std::move(refusal.detail));
     if (refusal.is_delete || is_counted_by_name(action)) count(std::move(refusal), now);
 }
 
