@@ -10,6 +10,7 @@ import * as alarms from "./alarms.mjs";
 import * as consent from "./consent.mjs";
 import * as dialogs from "./dialogs.mjs";
 import * as dependents from "./dependents.mjs";
+import * as errors from "./errors.mjs";
 import * as findings from "./findings.mjs";
 import * as keyboard from "./keyboard.mjs";
 import * as keys from "./keys.mjs";
@@ -93,6 +94,7 @@ const files = {
   repeats,
   statements,
   dependents,
+  errors,
   findings,
   alarms,
   losses,

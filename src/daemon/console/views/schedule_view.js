@@ -103,7 +103,7 @@ function columns(context) {
     },
     {
       title: "Body",
-      class: "clipped fill",
+      class: "clipped",
       cell: ({ msgBody }) =>
         msgBody ? h("span.mono", { title: msgBody }, msgBody.slice(0, 200)) : none,
     },
