@@ -142,6 +142,8 @@ Status check_place(Expectation& expectation) {
         return fail(Code::invalid, "none and an order cannot both be expected");
     if (!expectation.order_per.empty() && expectation.order_by.empty())
         return fail(Code::invalid, "--order-per needs --order-by, or order_by in a file");
+    if (!expectation.order_per.empty() && expectation.order_per == expectation.order_by)
+        return fail(Code::invalid, "--order-per and --order-by must name different fields");
     // With `no_extra`, other messages are forbidden, too, which `none` cannot say.
     if (expectation.exactly == 0 && expectation.no_extra) expectation.count = 0;
     if (expectation.exactly == 0 && !expectation.no_extra) expectation.is_none = true;

@@ -775,7 +775,7 @@ private:
         if (options && (is_new || !options->tags.empty() || !options->bindings.empty()))
             options = suited(topics_.at(wish.topic), wish.topic, *std::move(options));
         if (!options) return wanted_.wrong(wish.place, options.error());
-        if (!is_new && !wish.has_amazon_rules && !is_webhook_target(before.to))
+        if (!is_new && !wish.has_amazon_rules)
             options = with_content_type(before, *std::move(options));
         CMQ_TRY(plan_secret(wish, before, *options));
         if (is_outdated(before, options->secret))

@@ -52,9 +52,16 @@ def load(path: str) -> Any:
     yaml.SafeLoader.add_multi_constructor("!", long_form)
     yaml.SafeLoader.add_constructor("tag:yaml.org,2002:timestamp", yaml.SafeLoader.construct_yaml_str)
     try:
-        return yaml.safe_load(source)
+        document, written = yaml.safe_load(source), yaml.load(source, yaml.BaseLoader)
     except yaml.YAMLError as error:
         raise ValueError(error) from error
+    # Parameters are text: YAML would read 0123 as an octal number, and 1.10 as 1.1.
+    match document:
+        case {"Parameters": dict(parameters)}:
+            for name, parameter in parameters.items():
+                if type(parameter.get("Default")) in (int, float):
+                    parameter["Default"] = written["Parameters"][name]["Default"]
+    return document
 
 
 def text(value: Any) -> str:
@@ -118,7 +125,7 @@ class Template:
             case dict():
                 return {key: found for key, item in value.items() if (found := self.resolve(item)) is not None}
             case list():
-                return [found for item in value if (found := self.resolve(item)) is not None]
+                return [self.resolve(item) for item in value if item is None or self.branch(item) is not None]
             case str() if "{{resolve:" in value:
                 raise Unresolved(f"cannot resolve {value}")
         return value

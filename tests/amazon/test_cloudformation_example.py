@@ -141,3 +141,21 @@ def test_a_template_in_json_as_an_init_script(cmq: Command) -> None:
     cmq("with", "--account-id", "123456789012", "--init", shlex.join([sys.executable, str(SCRIPT), "stack.json"]), "--",
         "sh", "-c", "cmq publish News hello && cmq expect Inbox4A7E --match '== hello'",
         variables={"PATH": f"{cmq.binary.parent}:{os.environ['PATH']}"})
+
+
+def test_values_stay_as_they_are_written(account: Account) -> None:
+    account.deploy("""
+        Parameters: {Account: {Type: String, Default: 0123}, Version: {Type: String, Default: 1.10}}
+        Resources:
+          Work: {Type: AWS::SQS::Queue, Properties: {QueueName: !Sub "q-${Account}"}}
+          Events: {Type: AWS::SNS::Topic}
+          Link:
+            Type: AWS::SNS::Subscription
+            Properties:
+              {TopicArn: !Ref Events, Protocol: sqs, Endpoint: !GetAtt Work.Arn, FilterPolicyScope: MessageBody,
+               FilterPolicy: {version: [null, !Ref Version, !Ref AWS::NoValue]}}
+        """)
+    assert account.queues().keys() == {"q-0123"}
+    [link] = account.sns.list_subscriptions()["Subscriptions"]
+    stored = account.sns.get_subscription_attributes(SubscriptionArn=link["SubscriptionArn"])["Attributes"]
+    assert json.loads(stored["FilterPolicy"]) == {"version": [None, "1.10"]}

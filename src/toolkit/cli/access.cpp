@@ -72,8 +72,10 @@ std::vector<std::pair<std::string, std::string>> variables_of(const Access& acce
         all.emplace_back("AWS_CREDENTIAL_PROFILES_FILE", folder / credentials_name);  // Java v1
         all.emplace_back("AWS_SDK_LOAD_CONFIG", "1");  // Without it, JavaScript v2 reads ~/.aws.
         all.emplace_back("AWS_EC2_METADATA_DISABLED", "true");
-        for (const auto* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})  // SDKs read one of them
-            if (config::environment_value(name).empty()) all.emplace_back(name, aws_region());
+        for (const auto* name : {"AWS_REGION", "AWS_DEFAULT_REGION"}) {  // SDKs read one of them
+            const auto own = config::environment_value(name);
+            all.emplace_back(name, own.empty() ? aws_region() : own);
+        }
     }
     std::erase_if(all, [](const auto& variable) { return variable.second.empty(); });
     return all;

@@ -144,6 +144,7 @@ def test_an_order_holds_for_each_value_of_another_field(broker, cmq, in_file):
     check(MET, (2**70, 2), (2**70 + 1, 1), (1, 2), ("1", 1))
     assert "/order" in check(UNMET, ("a", 1), (None, 2)).split("out of order")[1]
     check(REFUSED, ("a", 1), keys={"order_per": "/order"})
+    check(REFUSED, ("a", 1), keys={"order_by": "/seq", "order_per": "/seq"})
     check(REFUSED, ("a", 1), keys={"order_by": "/seq", "order_per": "order"})
 
 

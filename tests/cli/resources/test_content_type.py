@@ -62,8 +62,8 @@ def test_commands(cmq, server):
 
 
 def test_files(cmq, server, tmp_path):
-    def apply(names, *options, rules=""):
-        entries = "".join(f"      {name}: {{to: '{server.url}'}}\n" for name in names)
+    def apply(names, *options, rules="", more=""):
+        entries = "".join(f"      {name}: {{to: '{server.url}'{more}}}\n" for name in names)
         (tmp_path / "seed.yaml").write_text(f"{rules}topics:\n  t:\n    subscriptions:\n{entries}")
         cmq("apply", tmp_path / "seed.yaml", *options)
 
@@ -74,6 +74,10 @@ def test_files(cmq, server, tmp_path):
     for options in [], [], ["--defaults"]:
         apply(wanted, *options)
         assert {name: pushed_type(cmq, server, name) for name in wanted} == wanted
+
+    apply(["new", "named"], more=", content: body")
+    wanted["new"] = "text/plain"
+    assert {name: pushed_type(cmq, server, name) for name in wanted} == wanted
 
     apply(["amazon"], rules="rules: amazon\n")
     wanted["amazon"] = pushed_type(cmq, server, "amazon")

@@ -105,3 +105,10 @@ def test_the_files_are_private_emptied_at_a_start_and_in_no_backup(cmq: Command)
 
 def test_another_service_fails_at_the_broker(cmq: Command, profiles: None) -> None:
     assert cmq("with", "--", sys.executable, "-c", CALL_S3) in ("400\n", "404\n")
+
+
+def test_printed_variables_have_the_region_for_another_shell(cmq):
+    own = {"AWS_REGION": "eu-west-1", "AWS_DEFAULT_REGION": "eu-west-2"}
+    printed = cmq("serve", "--dev", "--background", "--port", "0", "--data", "data", "--print-env", variables=own)
+    cmq("stop", "--data", "data")
+    assert all(f"export {name}={value}\n" in printed.replace("'", "") for name, value in own.items())
