@@ -5,6 +5,7 @@
 
 #include "api/attributes.h"
 #include "base/text.h"
+#include "broker/running_jobs.h"
 #include "protocol/decoding.h"
 #include "schedule/cron.h"
 #include "schedule/next_run.h"
@@ -470,6 +471,10 @@ Decoded<Call> read_ticket(const Fields& fields, broker::Namespace space) {
     question.ticket = CMQ_TRY(any_ticket_of(fields));
     question.after = CMQ_TRY(unsigned_or_zero(fields, "afterJob"));
     question.jobs = CMQ_TRY(unsigned_list(fields, "job"));
+    if (CMQ_TRY(truth(fields, "running")).value_or(false)) {
+        if (!question.jobs.empty()) return refuse(Row::out_of_range, "job");
+        question.jobs = {broker::running_jobs};
+    }
     if (question.after > 0 && !question.jobs.empty()) return refuse(Row::out_of_range, "afterJob");
     return call_of(space, broker::Question{std::move(question)});
 }

@@ -9,9 +9,12 @@
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/quotas.h"
 #include "broker/apply/ticket.h"
+#include "broker/running_jobs.h"
 
 namespace cmq::broker {
 namespace {
+
+constexpr std::size_t leases_examined_max = 16'384;  // in search of a ticket's running jobs
 
 /// Removes the dead letter of a job, and counts it in `changed`. Returns why it remains, or may
 /// remain; null: none is left.
@@ -237,6 +240,27 @@ struct ResultPageBuilder {
         while (job < end && add(job)) ++job;
         page.next = job;
     }
+    /// Adds the jobs that are in flight at `now`, the longest running first. They are pending.
+    void add_running(Stamp now) {
+        std::size_t examined = 0, added = 0;
+        for (const auto& [lease, held] : queue.held.by_lease()) {
+            if (++examined > leases_examined_max || bytes >= answer_bytes_max) return;
+            if (held->phase != HeldPhase::leased || held->until <= now) continue;
+            const auto sequence = held->sequence();
+            const auto& block = core.store.blocks.get(queue.id(), sequence / block_messages);
+            const auto link = block.admission(sequence);
+            if (link.ticket != ticket.id()) continue;
+            const auto job = sequence - link.ticket_offset;
+            const auto entry = result_entry(core, ticket, job);
+            if (!entry || entry->result().sequence != sequence) continue;
+            if (!is_unfinished(core, queue, *entry)) continue;
+            if (const auto input = input_entry(core, *entry)) add_body(job, *input);
+            auto result = entry->result();
+            result.run.reset();  // It is the report on an earlier attempt.
+            add_body(job, *entry).result = std::make_shared<const JobResult>(std::move(result));
+            if (++added == result_page_max) return;
+        }
+    }
     Peeked::Item& add_body(std::uint64_t job, const TicketEntry& entry) {
         bytes += entry.block.bytes_of(entry.block.bit(entry.place));
         const auto stored = entry.block.stored(entry.place);
@@ -345,6 +369,7 @@ Outcome on(Core& core, const Context& context, const ReadTicket& question) {
     ResultPageBuilder builder{core, queue, *ticket};
     builder.page.ticket = describe_ticket(core, queue, *ticket, context.now);
     if (question.jobs.empty()) builder.add_in_order(question.after);
+    if (question.jobs == std::vector{running_jobs}) builder.add_running(context.now);
     for (const auto number : question.jobs)
         if (number > ticket->floors.retention && number <= count_jobs(*ticket))
             builder.add(number - 1);
