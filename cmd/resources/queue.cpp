@@ -16,6 +16,7 @@
 #include "cli/output.h"
 #include "cli/print.h"
 #include "cli/progress.h"
+#include "cli/text.h"
 #include "cmd/commands.h"
 #include "cmd/resources/name_search.h"
 #include "cmd/resources/outbox_notice.h"
@@ -678,6 +679,29 @@ struct Export final : Looking {
     }
 };
 
+/// Returns a sentence that names the subscriptions and schedules which feed `queue`, as far as the
+/// key may list them. A failed look-up adds a sentence too, since it must not prevent a deletion.
+std::string feeder_notice(client::Client& client, const std::string& queue) {
+    constexpr std::size_t named_max = 10;
+    const auto subscriptions = client.topics().all_subscriptions("");
+    const auto schedules = client.schedules();
+    Words names;
+    if (subscriptions)
+        for (const auto& each : *subscriptions)
+            if (each.protocol == "queue" && each.address == queue)
+                names.push_back("subscription " + each.name);
+    if (schedules)
+        for (const auto& each : *schedules)
+            if (each.queue == queue) names.push_back("schedule " + each.name);
+    const auto total = names.size();
+    names.resize(std::min(total, named_max));
+    if (total > named_max) names.push_back("and " + std::to_string(total - named_max) + " more");
+    std::string notice;
+    if (total > 0) notice = " These feed it, and will fail: " + joined(names, ", ") + '.';
+    if (!subscriptions || !schedules) notice += " Could not list everything that feeds it.";
+    return notice;
+}
+
 /// What `delete` and `purge` have in common.
 struct QueueEmptying {
     using Call = Status (client::Client::*)(std::string_view queue);
@@ -714,11 +738,14 @@ Status QueueEmptying::ask(const Context& context, client::Client& client) const 
                 " that a rewind could restore";
     std::string notice;
     if (call == &client::Client::delete_queue) {  // A purge keeps the results.
-        if (details.undeleted() > 0) notice = outbox_notice(client, queue);
+        notice = feeder_notice(client, queue);
+        if (details.undeleted() > 0) notice += outbox_notice(client, queue);
         const auto tickets = client::Ticket::list(client, queue);
         if (tickets && !tickets->empty())
             what += " and the results of " + counted(tickets->size(), "ticket");
         if (!tickets && details.attributes.results) what += " and any results of jobs";
+    } else if (details.attributes.results && details.undeleted() > 0) {
+        notice = " Waiting and running jobs of its tickets will fail.";
     }
     return context.confirm(question + " \"" + queue + "\" with " + what + '?' + notice);
 }

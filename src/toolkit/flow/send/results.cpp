@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/errors.h"
+#include "api/limits.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/print.h"
@@ -18,6 +19,17 @@ namespace cmq::cmd {
 namespace {
 
 constexpr std::chrono::milliseconds result_pause_min{20}, result_pause_max{500};
+
+/// Returns the start of a job's input, with "..." if the broker has cut it. Only a named ticket
+/// has the whole input, so without a name a start of the full length counts as cut.
+std::string input_label(const client::JobResult& result) {
+    constexpr std::string_view replacement = "\xef\xbf\xbd";  // for a part of a character
+    std::string_view start = result.body_start;
+    const bool is_cut = result.input ? result.input->size() > broker::body_start_bytes
+                                     : start.size() >= broker::body_start_bytes;
+    while (is_cut && start.ends_with(replacement)) start.remove_suffix(replacement.size());
+    return printable(start) + (is_cut ? "..." : "");
+}
 constexpr int result_tries = 3;  // The client has waited for a broker before each of them fails.
 
 Record result_record(const client::JobResult& result, Format format) {
@@ -439,8 +451,7 @@ Status ResultCollector::print_result(client::JobResult result) {
     const auto complaint = complaint_about(result, !options_.has_own_worker);
     if (!options_.only_failed || !complaint.empty()) CMQ_TRY(write_result(result));
     ++printed_;
-    const auto name =
-        "job " + std::to_string(result.job) + " (" + printable(result.body_start) + ')';
+    const auto name = "job " + std::to_string(result.job) + " (" + input_label(result) + ')';
     if (result.run.is_open)
         progress_.say("warning: " + name +
                       " left its output pipe open, so later output is missing");
