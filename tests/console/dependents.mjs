@@ -44,7 +44,7 @@ export const fullRunOnly = {
     await tab.shows(tab.dialog, "shop.billing", "Could not list");
     await tab.button("Delete", tab.dialog).click();
     await tab.notice();
-    assert.equal(await broker.shell("cmq queue list -o 'template={name}'"), "other");
+    assert.equal(await broker.shell("cmq queue list -o 'template={queue}'"), "other");
   },
 
   async "a ticket counts its retries, opens whole inputs, and leads to Stop"(test) {

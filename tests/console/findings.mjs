@@ -134,7 +134,8 @@ export const fullRunOnly = {
     await tab.shows(failures, "cannot read 309", "cannot read 310", "Found 2");
     await tab.checkAccessibility();
     const calls = await tab.nextRefresh("GetQueueAttributes");
-    assert.ok(!calls.some(({ Action }) => Action === "ReadTicket"), "results are read again");
+    const readsResults = ({ Action, running }) => Action === "ReadTicket" && !running;
+    assert.ok(!calls.some(readsResults), "results are read again");
     await broker.cmq("results", "convert", "friday", "--delete");
     await failures.waitFor({ state: "detached" });
   },

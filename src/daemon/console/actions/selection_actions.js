@@ -4,8 +4,10 @@ import { command } from "./command.js";
 import { openAction } from "./dialog.js";
 import { ApiError, explain } from "./errors.js";
 import { count, counted } from "./format.js";
-import { isUncommitted, redriveEffect, redriveNotice } from "./message_actions.js";
+import { isUncommitted, redriveEffect } from "./message_actions.js";
 import { copyId, splitSubscription } from "./names.js";
+import { redriveOutcome } from "./redrive_outcome.js";
+import { peekMax } from "./scan.js";
 import { button } from "./widgets.js";
 
 /** @import { Api } from "./api.js" */
@@ -20,7 +22,8 @@ import { button } from "./widgets.js";
  * @property {boolean} [isDestructive]
  * @property {(rights: Rights, queue: string, message: Message) => boolean} applies
  * @property {(queue: string, messages: Message[]) => string} command
- * @property {(api: Api, queue: string, messages: Message[]) => Promise<string>} run
+ * @property {(api: Api, queue: string, messages: Message[], signal: AbortSignal)
+ *   => Promise<string>} run
  */
 
 const notCancellable = 11070;
@@ -36,9 +39,29 @@ export const selectionParams = (queueName, messages) => ({
 /** @param {Message[]} messages */
 export const selectionOptions = (messages) => ({ "--id": messages.map(copyId) });
 
-/** @type {Operation["applies"]} */
-export const mayDelete = (rights, queue, { phase }) =>
-  rights.may("receive", queue) && phase !== "deleted" && phase !== "undecided";
+/**
+ * A deletion would mark a running job as cancelled, and leave its program running.
+ * @type {Operation["applies"]}
+ */
+export const mayDelete = (rights, queue, { phase, isJob }) =>
+  rights.may("receive", queue) && !["deleted", "undecided", isJob && "inflight"].includes(phase);
+
+/**
+ * Leaves out the jobs that have started since they were listed.
+ * @param {Api} api @param {string} queueName @param {Message[]} messages @param {AbortSignal} signal
+ */
+async function withoutRunning(api, queueName, messages, signal) {
+  if (!messages[0].isJob) return messages;
+  const sequences = messages.map((message) => message.sequence);
+  const request = { queueName, phase: "inflight", numOfMsg: peekMax, withBodies: false };
+  const running = new Set();
+  for (let startSequence = Math.min(...sequences); startSequence <= Math.max(...sequences); ) {
+    const page = await api.read("PeekMessage", { ...request, startSequence }, signal);
+    for (const { sequence } of page.msgInfoList) running.add(sequence);
+    startSequence = page.nextSequence ?? Infinity;
+  }
+  return messages.filter(({ sequence }) => !running.has(sequence));
+}
 
 /** @param {number} missed @param {string} [what] */
 const goneRemark = (missed, what = "the queue") =>
@@ -96,10 +119,10 @@ const operations = [
     applies: (rights, queue, { originalQueueName, phase }) =>
       Boolean(originalQueueName) && phase !== "deleted" && rights.mayRedrive(queue),
     command: (queue, messages) => command("queue redrive", [queue], selectionOptions(messages)),
-    async run(api, queue, messages) {
+    async run(api, queue, messages, signal) {
       const moved = await api.change("RedriveMessagesById", selectionParams(queue, messages));
       const gone = messages.length - moved.movedMsgNum - moved.skippedMsgNum;
-      return redriveNotice(moved) + goneRemark(gone);
+      return (await redriveOutcome(api, queue, moved, signal, messages)) + goneRemark(gone);
     },
   },
   {
@@ -156,10 +179,14 @@ const operations = [
     isDestructive: true,
     applies: mayDelete,
     command: (queue, messages) => command("delete", [queue], selectionOptions(messages)),
-    async run(api, queue, messages) {
-      const params = selectionParams(queue, messages);
+    async run(api, queue, messages, signal) {
+      const idle = await withoutRunning(api, queue, messages, signal);
+      const started = messages.length - idle.length;
+      const kept = started ? ` Kept ${counted(started, "job")} that had started; use Stop.` : "";
+      if (idle.length === 0) return `Deleted nothing.${kept}`;
+      const params = selectionParams(queue, idle);
       const { deletedMsgNum: deleted } = await api.change("DeleteMessagesById", params);
-      return `Deleted ${counted(deleted, "message")}.${goneRemark(messages.length - deleted)}`;
+      return `Deleted ${counted(deleted, "message")}.${goneRemark(idle.length - deleted)}${kept}`;
     },
   },
 ];
@@ -187,8 +214,8 @@ export function selectionButtons(context, queue, messages, deselect) {
         text: (operation.scope?.(some) ?? "") + text,
         isDestructive,
         command: () => operation.command(queue, some),
-        async run() {
-          const notice = await operation.run(context.api, queue, some);
+        async run(_, { signal }) {
+          const notice = await operation.run(context.api, queue, some, signal);
           deselect?.();
           return notice;
         },

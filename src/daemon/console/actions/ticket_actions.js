@@ -2,6 +2,7 @@
 
 import { command } from "./command.js";
 import { openAction } from "./dialog.js";
+import { h } from "./dom.js";
 import { count, counted } from "./format.js";
 
 /** @import { Context, Ticket } from "./types.js" */
@@ -9,6 +10,9 @@ import { count, counted } from "./format.js";
 /** @typedef {{job: number, msgId: string, queueName: string}} RemainingDeadLetter */
 
 const lettersNamedMax = 10;
+
+/** @param {Ticket} ticket */
+export const failedIn = (ticket) => ticket.finishedJobNum - ticket.succeededJobNum;
 
 /** @param {RemainingDeadLetter[]} letters */
 function remainingRemark(letters) {
@@ -21,7 +25,7 @@ function remainingRemark(letters) {
 }
 
 /** @param {Context} context @param {string} queueName @param {Ticket} ticket */
-export function retryTicket(context, queueName, { ticket, haltAfter }) {
+export function retryTicket(context, queueName, { ticket, haltAfter, jobNum }) {
   const options = { "--retry": true, "--detach": true, "--halt": haltAfter?.toString() };
   openAction(context, {
     title: `Retry ${ticket}?`,
@@ -30,6 +34,11 @@ export function retryTicket(context, queueName, { ticket, haltAfter }) {
       "The jobs that did not succeed are queued again. Their dead letters are removed." +
       (haltAfter ? ` The batch halts again after ${counted(haltAfter, "failure")}.` : ""),
     command: () => command("results", [queueName, ticket], options),
+    async preview(_, signal) {
+      const onlyCounts = { queueName, ticket, afterJob: jobNum };
+      const counts = await context.api.read("ReadTicket", onlyCounts, signal);
+      return [h("strong", counted(failedIn(counts), "job")), " would run again."];
+    },
     async run(_, { signal, report }) {
       let queued = 0;
       /** @type {RemainingDeadLetter[]} */

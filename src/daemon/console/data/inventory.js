@@ -113,7 +113,6 @@ export async function loadSchedules({ api }, signal) {
  * @param {AbortSignal} signal
  */
 export async function loadFeeders(context, queueName, signal) {
-  const isIt = (/** @type {string} */ name) => name.toLowerCase() === queueName.toLowerCase();
   const request = { ...subscriptionList, params: { allTopics: true } };
   /** @type {[{items: Subscription[], isPartial: boolean} | undefined, Schedule[] | undefined]} */
   const [subscriptions, schedules] = await Promise.all([
@@ -122,10 +121,10 @@ export async function loadFeeders(context, queueName, signal) {
   ]);
   const names = [
     ...(subscriptions?.items ?? [])
-      .filter(({ protocol, endpoint }) => protocol === "queue" && isIt(endpoint))
+      .filter(({ protocol, endpoint }) => protocol === "queue" && endpoint === queueName)
       .map((each) => `subscription ${each.subscriptionName}`),
     ...(schedules ?? [])
-      .filter((each) => isIt(each.queueName))
+      .filter((each) => each.queueName === queueName)
       .map((each) => `schedule ${each.scheduleName}`),
   ];
   return { names, isPartial: !subscriptions || subscriptions.isPartial || !schedules };

@@ -89,8 +89,8 @@ export function bodyPreview({ msgBody, msgBodyBase64 }) {
  */
 const formatted = new WeakMap();
 
-/** @param {Message} message */
-function body({ msgBody, msgBodyBase64, phase }) {
+/** @param {{msgBody: string, msgBodyBase64?: string, phase?: string}} message */
+export function body({ msgBody, msgBodyBase64, phase }) {
   if (phase === "damaged") return h("p.problem", "No node can read this body. Run cmq doctor.");
   const binary = msgBodyBase64 && atob(msgBodyBase64);
   const kind = binary ? "Binary" : isJson(msgBody) ? "JSON" : "Text";

@@ -107,6 +107,7 @@ export class MessageList {
       this.#examined = examined;
       redraw();
     });
+    for (const message of found.messages) message.isJob = queue.results;
     const present = new Set(isNew ? [] : found.messages.map((message) => message.sequence));
     for (const set of [this.#selected, this.#opened])
       for (const sequence of set) if (!present.has(sequence)) set.delete(sequence);

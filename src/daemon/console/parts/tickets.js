@@ -1,16 +1,17 @@
-// The tickets of a queue (man/jobs.md), and the failed jobs of the one that the URL names.
+// The tickets of a queue (man/jobs.md), and the running and failed jobs of the one in the URL.
 
-import { standardError } from "./body.js";
+import { body, standardError } from "./body.js";
 import { command } from "./command.js";
 import { h } from "./dom.js";
 import { ApiError } from "./errors.js";
 import { bytes, count, span } from "./format.js";
 import { isNamedTicket } from "./names.js";
-import { hrefWith, numberParam, param } from "./router.js";
+import { hrefWith, messageHref, numberParam, param } from "./router.js";
 import { pagedTable, pager, table } from "./table.js";
-import { retryTicket } from "./ticket_actions.js";
+import { failedIn, retryTicket } from "./ticket_actions.js";
 import { button, card, commandLine, link, none, number } from "./widgets.js";
 
+/** @import { Child } from "./dom.js" */
 /** @import { Column } from "./table.js" */
 /** @import { Context, JobResult, QueueDetails, Ticket } from "./types.js" */
 
@@ -20,18 +21,16 @@ const requestsMax = 20;
 const failuresMax = 50;
 const inputBytesMax = 48; // The broker keeps no more of a job with its result.
 
-/** @param {Ticket} ticket */
-const failedIn = (ticket) => ticket.finishedJobNum - ticket.succeededJobNum;
+/** @param {Ticket} ticket @param {string} text */
+const ticketLink = ({ ticket }, text) => link(hrefWith({ ticket, "after-job": undefined }), text);
 
 /** @param {Ticket} ticket */
-function failureLink(ticket) {
-  const href = hrefWith({ ticket: ticket.ticket, "after-job": undefined });
-  return failedIn(ticket) > 0 ? link(href, `${count(failedIn(ticket))} failed`) : number(0);
-}
+const failureLink = (ticket) =>
+  failedIn(ticket) > 0 ? ticketLink(ticket, `${count(failedIn(ticket))} failed`) : number(0);
 
 /** @type {Column<Ticket>[]} */
 const ticketColumns = [
-  { title: "Ticket", class: "name", sortBy: (t) => t.ticket, cell: (t) => t.ticket },
+  { title: "Ticket", class: "name", sortBy: (t) => t.ticket, cell: (t) => ticketLink(t, t.ticket) },
   { title: "Done", class: "number", cell: (t) => number(t.succeededJobNum) },
   { title: "Failed", class: "number", sortBy: failedIn, cell: failureLink },
   { title: "Waiting", class: "number", cell: (t) => number(t.jobNum - t.finishedJobNum) },
@@ -49,14 +48,52 @@ const retryColumn = (context, queueName) => ({
       : none,
 });
 
+/**
+ * Only a named ticket has the whole input. Without a name, a start of full length counts as cut.
+ * @param {JobResult} job
+ */
+const isCut = ({ bodyStart, inputBase64 }) =>
+  inputBase64
+    ? inputBase64.length > (inputBytesMax / 3) * 4
+    : new Blob([bodyStart]).size >= inputBytesMax;
+
+/**
+ * The part of a character at the cut arrives as U+FFFD.
+ * @param {JobResult} job
+ */
+const inputOf = (job) => (isCut(job) ? job.bodyStart.replace(/\uFFFD*$/, "…") : job.bodyStart);
+
+/** @param {string} base64 */
+function wholeInput(base64) {
+  const input = Uint8Array.from(atob(base64), (byte) => byte.charCodeAt(0));
+  const msgBody = new TextDecoder("utf-8", { ignoreBOM: true }).decode(input);
+  const msgBodyBase64 = msgBody.includes("\uFFFD") ? base64 : undefined;
+  return h("details", h("summary", "Whole input"), body({ msgBody, msgBodyBase64 }));
+}
+
+/**
+ * An input may have 1 MiB, so it is formatted once.
+ * @type {WeakMap<JobResult, Child>}
+ */
+const inputs = new WeakMap();
+
 /** @param {JobResult} job */
-const inputOf = ({ bodyStart }) =>
-  new Blob([bodyStart]).size < inputBytesMax ? bodyStart : `${bodyStart}…`;
+function failureDetails(job) {
+  if (job.inputBase64 && isCut(job) && !inputs.has(job))
+    inputs.set(job, wholeInput(job.inputBase64));
+  const parts = [job.stderr && standardError(job.stderr), inputs.get(job)].filter(Boolean);
+  return parts.length > 0 && h("div.message", parts);
+}
+
+/** @param {string} queueName @returns {Column<JobResult>[]} */
+const jobColumns = (queueName) => [
+  { title: "Job", cell: (job) => count(job.job) },
+  { title: "Id", class: "mono id", cell: (j) => link(messageHref(j.msgId, queueName), j.msgId) },
+  { title: "Input", class: "mono wraps", cell: inputOf },
+];
 
 /** @type {Column<JobResult>[]} */
-const jobColumns = [
-  { title: "Job", cell: (job) => count(job.job) },
-  { title: "Input", class: "mono wraps", cell: inputOf },
+const failureColumns = [
   { title: "Attempts", class: "number wide", cell: (job) => number(job.attempts) },
   {
     title: "Reason",
@@ -88,6 +125,8 @@ export class Tickets {
   #list;
   /** @type {{ticket: string, jobs: JobResult[], next?: number} | undefined} */
   #failures;
+  /** @type {JobResult[]} Of the same ticket. */
+  #running = [];
   /** What `#failures` answers. Results include the output, so not every refresh reads them. */
   #search = "";
   #searchedAt = 0;
@@ -103,6 +142,10 @@ export class Tickets {
       /** @type {{ticketList: Ticket[]}} */
       const list = (this.#list = await context.api.read("ListTickets", { queueName }, signal));
       const open = list.ticketList.find(({ ticket }) => ticket === param("ticket"));
+      const isActive = open && open.finishedJobNum < open.jobNum;
+      const request = { queueName, ticket: open?.ticket, running: true };
+      const running = isActive && (await context.api.read("ReadTicket", request, signal));
+      this.#running = running ? running.resultList : [];
       const search = JSON.stringify([ticketParams.map(param), open && failedIn(open)]);
       const now = Date.now();
       const changedAt = now - (open?.unchangedSeconds ?? Infinity) * 1000;
@@ -117,7 +160,7 @@ export class Tickets {
 
   /** @param {Context} context @param {string} queueName */
   draw(context, queueName) {
-    return [this.#listCard(context, queueName), this.#list && this.#failureCard(context)];
+    return [this.#listCard(context, queueName), this.#list && this.#jobCards(context, queueName)];
   }
 
   /** @param {Context} context @param {string} queueName */
@@ -134,20 +177,26 @@ export class Tickets {
     return card("Tickets", { note, tools }, rows);
   }
 
-  /** @param {Context} context */
-  #failureCard({ refresh }) {
+  /** @param {Context} context @param {string} queueName */
+  #jobCards({ refresh }, queueName) {
     if (this.#failures?.ticket !== param("ticket")) return undefined;
     const { ticket, jobs, next } = this.#failures;
-    const errors = (/** @type {JobResult} */ job) =>
-      job.stderr && h("div.message", standardError(job.stderr));
-    return card(
+    const [columns, running] = [jobColumns(queueName), this.#running];
+    const runningCard = card(
+      "Running jobs",
+      { note: `${ticket} · ${count(running.length)} found` },
+      running.length > 0 && table("Running jobs", columns, running, ({ job }) => job),
+    );
+    const failureCard = card(
       "Failed jobs",
       { note: ticket, tools: button("Refresh", refresh) },
-      jobs.length > 0 && table("Failed jobs", jobColumns, jobs, ({ job }) => job, errors),
+      jobs.length > 0 &&
+        table("Failed jobs", [...columns, ...failureColumns], jobs, (j) => j.job, failureDetails),
       pager("Failed jobs", `Found ${count(jobs.length)}${next ? ` up to job ${count(next)}` : ""}`, {
         First: numberParam("after-job") > 0 && hrefWith({ "after-job": undefined }),
         Next: next !== undefined && hrefWith({ "after-job": next }),
       }),
     );
+    return [runningCard, failureCard];
   }
 }

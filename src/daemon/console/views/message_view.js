@@ -76,11 +76,12 @@ function timeline(trace) {
   );
 }
 
-/** @param {Context} context @param {MessageSearch} search */
-function content(context, { found, isOver, isPartial }) {
+/** @param {Context} context @param {MessageSearch} search @param {boolean} isJob */
+function content(context, { found, isOver, isPartial }, isJob) {
   if (found) {
     const { queueName, message } = found;
     const note = [phaseBadge(message), " in ", link(queueHref(queueName), queueName)];
+    message.isJob = isJob;
     return card("Content", { note }, messagePanel(context, queueName, message));
   }
   if (!isOver) return card("Content", {}, h("p.loading", "Searching the queues…"));
@@ -130,6 +131,7 @@ export function messageView(context, id) {
   let trace;
   /** @type {number | undefined} The time up to which events were deleted to make room. */
   let cutAt;
+  let isJob = false;
   const search = new MessageSearch(context, id);
   const title = id ? `Message ${id}` : "Trace a message";
   return {
@@ -145,6 +147,9 @@ export function messageView(context, id) {
       );
       const recorded = traceList.filter(({ event }) => event !== "cut");
       await search.advance(recorded, signal);
+      const queueName = search.found?.queueName;
+      if (queueName)
+        isJob = (await context.api.read("GetQueueAttributes", { queueName }, signal)).results;
       cutAt = traceList.find(({ event }) => event === "cut")?.time;
       trace = recorded;
     },
@@ -179,7 +184,7 @@ export function messageView(context, id) {
         },
         trace.length > 0 ? timeline(trace) : untraced(),
       );
-      return [head, h("div.trace", history, content(context, search))];
+      return [head, h("div.trace", history, content(context, search, isJob))];
     },
   };
 }
