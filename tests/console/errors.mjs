@@ -129,6 +129,10 @@ export const fullRunOnly = {
     await open(tab, "/queues/dead", "Redrive all");
     await refuses(tab, "Redrive", {}, ...advice);
     await cancel(tab);
+    await tab.button("one").last().click();
+    await tab.button("Edit message").click();
+    await refuses(tab, "Save and redrive", { Action: "Save and redrive", Body: "two" }, ...advice);
+    await cancel(tab);
     await tab.card("Messages").getByRole("checkbox").last().check();
     await tab.button("Redrive selected").click();
     await refuses(tab, "Redrive", {}, ...advice);

@@ -2,11 +2,12 @@
 
 import { command, quote } from "./command.js";
 import { explain } from "./errors.js";
-import { bodyField, isBase64, redriveNotice } from "./message_actions.js";
+import { bodyField, isBase64 } from "./message_actions.js";
 import { copyId } from "./names.js";
+import { redriveOutcome } from "./redrive_outcome.js";
 import { selectionOptions, selectionParams } from "./selection_actions.js";
 
-/** @import { Action, Field, Values } from "./dialog.js" */
+/** @import { Action, Field, Task, Values } from "./dialog.js" */
 /** @import { Context, Message } from "./types.js" */
 
 const notEditable = 11170;
@@ -118,11 +119,12 @@ export async function bodyEdit(context, queueName, message) {
  * @returns {Action}
  */
 export function withRedrive(context, queueName, message, edit) {
-  const redrive = async () => {
+  const redrive = async (/** @type {Task} */ { signal }) => {
     const params = selectionParams(queueName, [message]);
     const moved = await context.api.change("RedriveMessagesById", params);
-    if (moved.movedMsgNum > 0) return redriveNotice(moved);
-    if (moved.skippedMsgNum || moved.fullQueueName) throw new Error(redriveNotice(moved));
+    const notice = await redriveOutcome(context.api, queueName, moved, signal, [message]);
+    if (moved.movedMsgNum > 0) return notice;
+    if (moved.skippedMsgNum) throw new Error(notice);
     return `It had already left ${queueName}.`;
   };
   return {
@@ -137,7 +139,7 @@ export function withRedrive(context, queueName, message, edit) {
       command("queue redrive", [queueName], selectionOptions([message])),
     async run(values, task) {
       const edited = await edit.run(values, task);
-      const moved = await redrive().catch((error) => {
+      const moved = await redrive(task).catch((error) => {
         throw new Error(`The new body is saved, but the redrive failed. ${explain(error)}`);
       });
       return [edited, " ", moved];
