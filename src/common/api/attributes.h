@@ -204,7 +204,7 @@ inline constexpr std::array subscription_texts{
                      &SubscriptionAttributes::basic_auth, jobs_format, 11},
     SubscriptionText{"contentType", "--content-type", "content type",
                      "Content-Type of the requests to a webhook or function, such as "
-                     "application/json, or '' for the default",
+                     "application/xml, or '' for none; a webhook then gets text/plain",
                      content_type_bytes_max, Secrecy::open, &SubscriptionChanges::content_type,
                      &SubscriptionAttributes::content_type, jobs_format, 12},
     SubscriptionText{"snsKeptAttributes", "", "", "", sns_kept_bytes_max, Secrecy::open,

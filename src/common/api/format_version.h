@@ -102,6 +102,9 @@
 //         watchers change no answer to a publish; a publish that nobody takes is traced
 //         a schedule waits for room; a damaged FIFO message counts as dropped
 //         a development broker traces a large request as one event; the question ListJobDigests
+//         a visibility timeout of 0 with any_range; a delete can carry a long receive
+//         the messages of a batch can have their own options
+//         an audit record keeps the name or description of its key
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

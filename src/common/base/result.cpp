@@ -6,6 +6,24 @@
 
 namespace cmq {
 
+Error::Error() = default;
+Error::Error(Code kind, std::string text, Cause why)
+    : code(kind), cause(why), message(std::move(text)) {}
+Error::Error(const Error& other) = default;
+Error::Error(Error&& other) noexcept = default;
+Error& Error::operator=(const Error& other) = default;
+Error& Error::operator=(Error&& other) noexcept = default;
+Error::~Error() = default;
+
+tl::unexpected<Error> fail(Code code, std::string message) {
+    return tl::unexpected<Error>(Error{code, std::move(message)});
+}
+
+tl::unexpected<Error> fail_in(const std::string& context, Error error) {
+    error.message.insert(0, context + ": ");
+    return tl::unexpected<Error>(std::move(error));
+}
+
 std::string_view name_of(Code code) {
     switch (code) {
         case Code::invalid:

@@ -57,9 +57,14 @@ struct Error {
         certificate,
     };
 
-    Error() = default;
-    Error(Code kind, std::string text, Cause why = Cause::none)
-        : code(kind), cause(why), message(std::move(text)) {}
+    // These and `fail` are not inline, as every CMQ_TRY would then take longer to compile.
+    Error();
+    Error(Code kind, std::string text, Cause why = Cause::none);
+    Error(const Error& other);
+    Error(Error&& other) noexcept;
+    Error& operator=(const Error& other);
+    Error& operator=(Error&& other) noexcept;
+    ~Error();
 
     Code code = Code::internal;
     std::uint16_t number = 0;  // in the CMQ API, if a broker refused
@@ -76,14 +81,9 @@ public:
 };
 using Status = Result<void>;
 
-inline tl::unexpected<Error> fail(Code code, std::string message) {
-    return tl::unexpected<Error>(Error{code, std::move(message)});
-}
+tl::unexpected<Error> fail(Code code, std::string message);
 /// Returns `error` with `context` before its message, and with the same values.
-inline tl::unexpected<Error> fail_in(const std::string& context, Error error) {
-    error.message.insert(0, context + ": ");
-    return tl::unexpected<Error>(std::move(error));
-}
+tl::unexpected<Error> fail_in(const std::string& context, Error error);
 
 std::string_view name_of(Code code);
 

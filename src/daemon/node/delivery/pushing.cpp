@@ -154,8 +154,8 @@ void Pushing::test(broker::Namespace space, const broker::SubscriptionView& subs
             tested.took =
                 std::chrono::duration_cast<std::chrono::milliseconds>(clock_.steady() - begun);
             const auto reply = [done, tested] { done({broker::Reply{tested}, {}}); };
-            has_failed&& tested.failure.empty() ? clear_failure(space, aimed.queue, reply)
-                                                : reply();
+            if (!has_failed || !tested.failure.empty()) return reply();
+            clear_failure(space, aimed.queue, reply);
         };
         if (!letter) return answered(tl::unexpected(letter.error()));
         letter->space =
