@@ -25,12 +25,17 @@ def test_only_any_range_lifts_the_limit(cmq: Command) -> None:
     for given, count in (usual, 17), (wide, 129):
         assert refuses(api, 10370, "BatchSendMessage", **given, **numbered("msgBody", range(count)))
         assert refuses(api, 10350, "BatchReceiveMessage", **given, numOfMsg=count)
+        assert refuses(api, 10350, "DeleteMessage", **given, receiptHandle=1, nextNumOfMsg=count)
         assert refuses(api, 10370, "BatchDeleteMessage", **given, **numbered("receiptHandle", range(count)))
     assert refuses(api, 10370, "BatchPublishMessage", topicName="t", anyRange="true", **numbered("msgBody", range(17)))
 
     assert len(api.must("BatchSendMessage", **wide, **numbered("msgBody", range(128)))["msgList"]) == 128
     messages = api.must("BatchReceiveMessage", **wide, numOfMsg=128)["msgInfoList"]
     assert [int(one["msgBody"]) for one in messages] == list(range(128))
+    api.must("BatchSendMessage", **wide, **numbered("msgBody", range(128)))
+    handles = numbered("receiptHandle", [one["receiptHandle"] for one in messages])
+    messages = api.must("BatchDeleteMessage", **wide, **handles, nextNumOfMsg=128)["next"]["msgInfoList"]
+    assert len(messages) == 128
     api.must("BatchDeleteMessage", **wide, **numbered("receiptHandle", [one["receiptHandle"] for one in messages]))
     shown = api.must("GetQueueAttributes", **usual)
     assert (shown["activeMsgNum"], shown["inactiveMsgNum"]) == (0, 0)

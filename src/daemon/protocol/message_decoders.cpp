@@ -169,7 +169,8 @@ Decoded<Call> receive(const Fields& fields, broker::Namespace space, std::uint32
 /// Ours: with nextNumOfMsg a delete also receives (server/next_receive.h).
 Decoded<Call> deletion(const Fields& fields, broker::Namespace space,
                        broker::DeleteMessages command) {
-    const auto next = CMQ_TRY(within(fields, "nextNumOfMsg", broker::batch));
+    const auto counts = CMQ_TRY(batch_range_of(fields));
+    const auto next = CMQ_TRY(within(fields, "nextNumOfMsg", counts));
     command.report = CMQ_TRY(report_of(fields));
     if (command.report && command.handles.size() > 1)
         return refuse(Row::batch_size, "receiptHandle");

@@ -215,6 +215,8 @@ Result<std::vector<NotDeleted>> Client::delete_messages(std::string_view queue,
         auto call = deleting(queue, handles);
         add_report(call.parameters, report);
         if (wanted > 0) call.parameters.emplace_back("nextNumOfMsg", std::to_string(wanted));
+        if (wanted > broker::batch.most && handles.size() <= broker::batch.most)
+            add_choice(call.parameters, "anyRange", true);  // A long delete has it already.
         const auto answer = CMQ_TRY(session_->settle(call.action, call.parameters));
         if (wanted > 0)
             if (auto came = decode_next_messages(answer)) next.take(*std::move(came));

@@ -86,7 +86,7 @@ struct Receipt {
 /// messages: Client::receive finds out, and reports any error. Messages in an answer that is lost
 /// stay hidden until their visibility timeout ends.
 struct NextMessages {
-    std::uint32_t count = 0;                           // 0 to 16
+    std::uint32_t count = 0;                           // 0 to 128; before format 21, to 16
     std::function<void(std::vector<Message>)> take{};  // called at most once
 };
 

@@ -189,7 +189,7 @@ public:
     }
     void set_deadline(Steady) override {}
     Status ready() override { return broker_.is_down() ? Status(no_connection()) : Status(); }
-    Result<broker::FormatVersion> format() override { return broker::latest_format; }
+    Result<broker::FormatVersion> format() override { return broker_.format; }
     Stamp broker_time() const override { return time_.wall(); }
     void cancel() override { ++cancels_; }
     void abandon() override { is_abandoned_ = true; }
