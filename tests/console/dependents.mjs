@@ -80,7 +80,7 @@ export const fullRunOnly = {
     test.step("the page of a running job");
     await tab.follow(tab.card("Running jobs").getByRole("link").first(), /^\/messages\//);
     await tab.shows(tab.card("Content"), "same", "Stop");
-    assert.equal(await tab.button("Delete").count(), 0);
+    for (const name of ["Delete", "Release"]) assert.equal(await tab.button(name).count(), 0);
     await tab.button("Stop").click();
     await tab.button("Stop", tab.dialog).click();
     await tab.notice();

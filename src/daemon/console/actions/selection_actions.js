@@ -40,11 +40,16 @@ export const selectionParams = (queueName, messages) => ({
 export const selectionOptions = (messages) => ({ "--id": messages.map(copyId) });
 
 /**
- * A deletion would mark a running job as cancelled, and leave its program running.
- * @type {Operation["applies"]}
+ * A running job can only be stopped: a deletion or a release would leave its program running.
+ * @param {Message} message
  */
-export const mayDelete = (rights, queue, { phase, isJob }) =>
-  rights.may("receive", queue) && !["deleted", "undecided", isJob && "inflight"].includes(phase);
+const isRunningJob = ({ phase, isJob }) => Boolean(isJob) && phase === "inflight";
+
+/** @type {Operation["applies"]} */
+export const mayDelete = (rights, queue, message) =>
+  rights.may("receive", queue) &&
+  !["deleted", "undecided"].includes(message.phase) &&
+  !isRunningJob(message);
 
 /**
  * Leaves out the jobs that have started since they were listed.
@@ -71,7 +76,8 @@ const goneRemark = (missed, what = "the queue") =>
 function releasing(phase) {
   const delayed = phase === "delayed" || undefined;
   return {
-    applies: (rights, queue, message) => message.phase === phase && rights.may("receive", queue),
+    applies: (rights, queue, message) =>
+      message.phase === phase && !isRunningJob(message) && rights.may("receive", queue),
     command: (queue, messages) =>
       command("release", [queue], { "--delayed": delayed, ...selectionOptions(messages) }),
     async run(api, queue, messages) {
