@@ -168,6 +168,7 @@ Command with_bodies(Command command, std::size_t first, std::size_t count) {
         send->stream = {};
         send->follows.clear();
         send->follows_group.reset();
+        send->link_id = {};
         send->lines.clear();
     }
     if (auto* publish = std::get_if<Publish>(&command.action)) {

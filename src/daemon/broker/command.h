@@ -187,6 +187,9 @@ struct Send {
     std::optional<std::uint64_t> halt_after{};  // as in ChangeTicket
     /// The group of the sends that `follows` names, if that is another one. Since version 20.
     std::optional<std::string_view> follows_group{};
+    /// An id for the next send to name in `follows`, in place of a dedupId that the queue could
+    /// know from an earlier producer. Since version 21.
+    std::string_view link_id{};
 
     /// Most callers need only one of the traits.
     [[gnu::always_inline]] Traits traits() const {
@@ -196,7 +199,8 @@ struct Send {
         const bool is_for_jobs = at != Stamp{} || properties.priority != 0;
         const bool is_for_ledger = !ticket.empty() || attempts > 0 || !follows.empty();
         const bool is_for_batches = redeliveries > 0 || first_job > 0 || !lines.empty();
-        const auto format = follows_group    ? format_20
+        const auto format = !link_id.empty() ? format_21
+                            : follows_group  ? format_20
                             : halt_after     ? outcome_format
                             : is_for_batches ? successor_format
                             : is_for_ledger  ? ledger_format

@@ -118,6 +118,7 @@ void binary_fields(auto& visit, MaybeConst<Send> auto& v) {
     if (visit.version >= successor_format) visit.fixed(v.lines);
     visit.since(outcome_format, v.halt_after);
     visit.since(format_20, v.follows_group);
+    visit.since(format_21, v.link_id);
 }
 
 void binary_fields(auto& visit, MaybeConst<Receive> auto& v) {

@@ -217,6 +217,19 @@ std::string without_known_items(std::string answer, std::string_view known) {
     return serialized(json);
 }
 
+void write_entries(JsonWriter& json, const broker::Answer&, const EncodeOptions& options) {
+    json.begin_list("entryList");
+    for (const auto& outcome : options.entries) {
+        json.begin_object().number("code", outcome ? 0 : outcome.error().code);
+        if (outcome)
+            encoders::message_ids(json, {broker::Reply{*outcome}, {}}, options);
+        else
+            json.text("message", to_utf8_lossy(outcome.error().message()));
+        json.end_object();
+    }
+    json.end_list();
+}
+
 std::string encode_reply(const Requested& asked, const broker::Answer& answer,
                          const EncodeOptions& options) {
     if (asked.api == Api::v3) return v3::encode(asked, answer, options);
@@ -225,7 +238,7 @@ std::string encode_reply(const Requested& asked, const broker::Answer& answer,
         return encode_deleted(asked, *deleted, options.request_id);
     JsonWriter json;
     begin_envelope(json, asked.client_request_id, {}, options.request_id);
-    asked.action->encode(json, answer, options);
+    (options.entries.empty() ? asked.action->encode : write_entries)(json, answer, options);
     json.end_object();
     const auto known = known_digests(asked);
     return known ? without_known_items(json.take(), *known) : json.take();
@@ -239,6 +252,40 @@ void add_trace(broker::Action& action, std::string_view trace_parent,
     if (trace_parent.empty() || (!send && !publish)) return;
     auto& attributes = (send ? send->properties : publish->properties).attributes;
     broker::add_trace_context(attributes, trace_parent, trace_state);
+}
+
+bool has_entries(const Parsed& parsed) {
+    const auto decode = parsed.action->decode;
+    return (decode == in::batch_send_message || decode == in::batch_publish_message) &&
+           parsed.api == Api::legacy &&
+           (parsed.fields->names("entry.0") || parsed.fields->names("entry.1"));
+}
+
+/// Each entry is the form of a whole request of the same action. A malformed one fails alone.
+Decoded<Call> decode_entries(const Parsed& parsed, broker::Namespace space,
+                             std::string_view trace_state) {
+    for (const auto* name : {"queueName", "topicName"})  // Its other parameters would be ignored.
+        if (parsed.fields->names(name)) return refuse(Row::not_repeatable, name);
+    const auto texts = CMQ_TRY(parsed.fields->list("entry"));
+    std::int64_t bytes = 0;
+    for (const auto text : texts) bytes += std::ssize(text);
+    if (!broker::long_batch.holds(std::ssize(texts)) || bytes > broker::batch_bytes_max)
+        return refuse(Row::out_of_range, "entry");
+    const auto read = [&](std::string_view text,
+                          auth::Parameters& form) -> Decoded<broker::Command> {
+        form = CMQ_TRY(parse_form(text));
+        CMQ_TRY(decode_marked_bodies(form));
+        const Fields fields(form);
+        CMQ_TRY(fields.check_repeats());
+        auto call = CMQ_TRY(parsed.action->decode(fields, space));
+        auto& command = std::get<broker::Command>(call.what);
+        add_trace(command.action, parsed.trace_parent, trace_state);
+        return std::move(command);
+    };
+    auto entries = std::make_shared<std::vector<BatchEntry>>(texts.size());
+    for (std::size_t at = 0; at < texts.size(); ++at)
+        (*entries)[at].command = read(texts[at], (*entries)[at].form);
+    return Call{std::move(entries)};
 }
 
 /// The traceparent header; empty if it is missing or malformed.
@@ -371,6 +418,7 @@ Decoded<Call> decode(Parsed& parsed, broker::Namespace space, std::string_view u
         trace_state = parsed.parameters->emplace_back("", std::move(parsed.trace_state)).second;
     if (!parsed.fields || parsed.parameters->size() != given)
         parsed.fields.emplace(*parsed.parameters);
+    if (has_entries(parsed)) return decode_entries(parsed, space, trace_state);
     const auto& fields = *parsed.fields;
     auto call = parsed.action->decode(fields, space);
     auto* command = call ? std::get_if<broker::Command>(&call->what) : nullptr;

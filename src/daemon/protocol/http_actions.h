@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -93,9 +94,17 @@ struct Refused {
     Api api = Api::legacy;
 };
 
+/// A send or publish with options of its own, which a batch carries in `entry.N`.
+struct BatchEntry {
+    auth::Parameters form;
+    Decoded<broker::Command> command;  // points into `form`
+};
+using BatchEntries = std::shared_ptr<std::vector<BatchEntry>>;
+
 struct Call {
     /// Points into Requested::parameters and the request.
-    std::variant<broker::Command, broker::Query, RouteQuery, ClusterCall, InjectFault> what;
+    std::variant<broker::Command, broker::Query, RouteQuery, ClusterCall, InjectFault, BatchEntries>
+        what;
     std::optional<std::chrono::seconds> polling_wait{};  // of a receive; nothing: the queue's
     bool for_development = false;    // refused unless the broker runs in development
     std::uint32_t next_count = 0;    // of a delete: it also receives up to so many messages
@@ -137,7 +146,8 @@ struct EncodeOptions {
     std::vector<std::string> tcp_addresses;  // for RouteQuery
     bool omits_bodies = false;  // of peeked messages; `encode` takes it from the request
     std::optional<NodeFacts> node{};
-    bool attaches_bodies = false;  // see wire/attachments.h
+    bool attaches_bodies = false;                      // see wire/attachments.h
+    std::span<const Decoded<broker::Sent>> entries{};  // the outcomes of BatchEntries
 };
 std::string encode(const Requested& asked, const broker::Answer& answer,
                    const EncodeOptions& options);

@@ -146,6 +146,9 @@ Decoded<Call> send(const Fields& fields, broker::Namespace space, Bodies how_man
         if (send.follows_group.value_or("").size() > broker::group_bytes_max)
             return refuse(Row::out_of_range, "followsGroup");
     }
+    send.link_id = fields.find("linkId").value_or("");  // ours
+    if (std::ssize(send.link_id) > broker::dedup_id_bytes_max)
+        return refuse(Row::out_of_range, "linkId");
     const auto counts = CMQ_TRY(batch_range_of(fields));
     send.bodies = CMQ_TRY(bodies_of(fields, how_many, counts));
     send.stream = CMQ_TRY(stream_of(fields));

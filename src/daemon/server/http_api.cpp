@@ -104,6 +104,7 @@ public:
             options.node = api_.options_.describe_node(key);
         }
         options.attaches_bodies = attaches_bodies;
+        if (request) options.entries = request->entries;
         using namespace std::string_view_literals;
         const auto type = attaches_bodies ? "application/octet-stream"sv : "application/json"sv;
         return {200, type, protocol::encode(asked_, answer, options), false, true};

@@ -214,7 +214,9 @@ void Service::serve(const Shared& exchange, protocol::Call&& call) {
     using namespace broker;
     const auto& session = exchange->session;
     const auto* action = session ? action_in(call) : nullptr;
-    exchange->request->is_send = action && traits_of(*action).effect == Effect::enqueues;
+    exchange->request->is_send =
+        action ? traits_of(*action).effect == Effect::enqueues
+               : session && std::holds_alternative<protocol::BatchEntries>(call.what);
     if (exchange->request->is_send) session->last_send = exchange;
     const bool may_miss = std::get_if<Receive>(action) && call.polling_wait.value_or(0s) == 0s;
     const auto send = may_miss ? session->last_send.lock() : nullptr;
@@ -283,6 +285,8 @@ bool Service::answer_here(const Shared& exchange, const protocol::Call& call) {
 /// The router calls `exchange->answered` itself.
 void Service::submit(const Shared& exchange, protocol::Call&& call) {
     auto& what = call.what;
+    if (const auto* entries = std::get_if<protocol::BatchEntries>(&what))
+        return submit_entries(exchange, *entries);
     if (!action_in(call) && answer_here(exchange, call)) return;
     auto& request = *exchange->request;
     auto& asked =

@@ -68,6 +68,7 @@ struct Incoming : net::Request {
     std::shared_ptr<AnswerPair> answers{};         // of a delete that also receives
     std::optional<cluster::Call> call{};           // which the exchange borrows
     std::optional<broker::Answer> answer{};        // until the response is made
+    std::vector<protocol::Decoded<broker::Sent>> entries{};  // the outcomes of a batch's entries
 
     /// Sets `denial` and `claimed`. If the key was deleted, `verify` checks the signature against
     /// the former keys.
@@ -203,6 +204,9 @@ private:
     void submit(const Shared& exchange, protocol::Call&& call);
     bool answer_here(const Shared& exchange, const protocol::Call& call);
     void delete_and_receive(const Shared& deletion, std::uint32_t count, broker::WorkerId worker);
+    void submit_entries(const Shared& exchange, const protocol::BatchEntries& entries);
+    void count_refusal(const Exchange& exchange, const protocol::WireError& error,
+                       broker::Namespace space, std::string_view name);
     void describe_with_refusals(const Shared& exchange);
     void send_refusal(Exchange& exchange, const protocol::WireError& error);
     void log_refusal(const Exchange& exchange, const protocol::WireError& error) const;

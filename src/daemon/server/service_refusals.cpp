@@ -175,6 +175,12 @@ void Service::log_refusal(const Exchange& exchange, const protocol::WireError& e
 
 void Service::refuse(Exchange& exchange, const protocol::WireError& error, broker::Namespace space,
                      std::string_view name) {
+    count_refusal(exchange, error, space, name);
+    refuse(exchange, error);
+}
+
+void Service::count_refusal(const Exchange& exchange, const protocol::WireError& error,
+                            broker::Namespace space, std::string_view name) {
     if (error.module != api::error_row(broker::Reason::not_leader).number)
         router.refusals.add(exchange.action,
                             {.space = space.value,
@@ -182,7 +188,6 @@ void Service::refuse(Exchange& exchange, const protocol::WireError& error, broke
                              .code = std::to_string(error.module),
                              .detail = error.text},
                             clock.steady());
-    refuse(exchange, error);
 }
 
 void Service::note_refusal(const Exchange& exchange, const protocol::WireError& error) {

@@ -512,6 +512,12 @@ Result<JobResult> lost_result_of(const Json& fields) {
 
 Result<std::string> message_id_of(const Json& fields) { return text(fields, "msgId"); }
 
+Result<Stored> stored_of(const Json& fields) {
+    const bool is_duplicate = has(fields, "deduplicated");
+    if (has(fields, "msgId")) return Stored{{CMQ_TRY(message_id_of(fields))}, is_duplicate};
+    return Stored{CMQ_TRY(all_of(fields, "msgList", message_id_of)), is_duplicate};
+}
+
 Result<NotDeleted> not_deleted_of(const Json& fields) {
     const auto code = static_cast<int>(CMQ_TRY(number(fields, "code")));
     const auto message = CMQ_TRY(free_text(fields, "message"));
@@ -604,11 +610,24 @@ Result<SubscriptionTest> decode_subscription_test(std::string_view answer) {
 }
 
 Result<Stored> decode_stored(std::string_view answer) {
+    return of_change(stored_of(CMQ_TRY(fields_of_change(answer))));
+}
+
+Result<std::vector<Result<Stored>>> decode_entries(std::string_view answer, std::size_t count) {
     const auto fields = CMQ_TRY(fields_of_change(answer));
-    const bool is_duplicate = has(fields, "deduplicated");
-    if (has(fields, "msgId"))
-        return Stored{{CMQ_TRY(of_change(message_id_of(fields)))}, is_duplicate};
-    return Stored{CMQ_TRY(of_change(all_of(fields, "msgList", message_id_of))), is_duplicate};
+    const auto* list = member(fields, "entryList");
+    if (!list || !list->IsArray() || list->Size() != count)
+        return of_change<std::vector<Result<Stored>>>(odd("entryList lacks entries"));
+    std::vector<Result<Stored>> outcomes;
+    for (const auto& entry : list->GetArray()) {
+        const auto code = static_cast<int>(CMQ_TRY(of_change(number(entry, "code"))));
+        if (code == 0)
+            outcomes.push_back(of_change(stored_of(entry)));
+        else
+            outcomes.emplace_back(
+                tl::unexpected(error_of(code, CMQ_TRY(of_change(free_text(entry, "message"))))));
+    }
+    return outcomes;
 }
 
 Result<std::vector<Message>> decode_messages(std::string_view answer) {

@@ -39,6 +39,8 @@ Result<SubscriptionList> decode_subscriptions(std::string_view answer);
 Result<SubscriptionDetails> decode_subscription_details(std::string_view answer);
 Result<SubscriptionTest> decode_subscription_test(std::string_view answer);
 Result<Stored> decode_stored(std::string_view answer);
+/// Returns the outcome of each of a batch's `count` entries.
+Result<std::vector<Result<Stored>>> decode_entries(std::string_view answer, std::size_t count);
 Result<std::vector<Message>> decode_messages(std::string_view answer);
 /// Empty: all were deleted. A batch that failed in part is not an error here.
 Result<std::vector<NotDeleted>> decode_deleted(std::string_view answer);

@@ -68,7 +68,7 @@ inline auto logged(RewindQueue& v) { return std::tie(v.queue, v.to); }
 inline auto logged(Send& v) {
     return std::tie(v.queue, v.delay, v.dedup_id, v.bodies, v.stream, v.properties, v.dedup_by,
                     v.skips_delay, v.counted_bytes, v.at, v.ticket, v.attempts, v.follows,
-                    v.redeliveries, v.first_job, v.lines, v.halt_after, v.follows_group);
+                    v.redeliveries, v.first_job, v.lines, v.halt_after, v.follows_group, v.link_id);
 }
 inline auto logged(Receive& v) {
     return std::tie(v.queue, v.count, v.visibility_timeout, v.sqs_rules, v.attempt, v.worker,

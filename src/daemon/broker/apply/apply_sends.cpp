@@ -354,6 +354,19 @@ bool has_predecessors(const Queue& queue, const Send& send, Stamp now) {
     });
 }
 
+/// Replaces the links that `send` follows by its own, so a chain of any length keeps one entry.
+/// Requires has_predecessors.
+void advance_chain(Core& core, Queue& queue, const Send& send, Stamp now) {
+    const auto& sends = queue.dedup.sends;
+    const auto group = send.follows_group.value_or(send.properties.group);
+    for (const auto id : send.follows)
+        sends->forget_link(core.store.flush, dedup_key(queue, group, id));
+    if (send.link_id.empty()) return;
+    const auto key = dedup_key(queue, send.properties.group, send.link_id);
+    // The next message id keeps the entries sorted for Dedup::withdraw.
+    if (!sends || !sends->find(key, now)) core.remember(queue, key, {{core.next_id(0)}, {}}, now);
+}
+
 /// Nothing: its dedupId was not used in the last minutes, or it has none.
 template <class Sending>
 std::optional<Outcome> sent_before(const Core& core, const Queue& queue, const Sending& sending,
@@ -361,7 +374,7 @@ std::optional<Outcome> sent_before(const Core& core, const Queue& queue, const S
     if (sending.dedup_id.empty() || !queue.dedup.sends) return std::nullopt;
     const auto earlier =
         queue.dedup.sends->find(dedup_key(queue, sending.properties.group, sending.dedup_id), now);
-    if (!earlier) return std::nullopt;
+    if (!earlier || earlier->is_link()) return std::nullopt;
     if (sending.dedup_by == DedupBy::id_and_content && earlier->content &&
         !has_content(core, sending, *earlier->content))
         return refuse(Reason::dedup_id_used, "dedupId");
@@ -885,10 +898,12 @@ Outcome send_to_queue(Core& core, const Context& context, const Send& send, Size
         refusal && (size_limit == SizeLimit::applies || refusal->reason != Reason::body_too_large))
         return tl::unexpected(std::move(*refusal));
     const auto known_jobs = CMQ_TRY(check_jobs(core, context, queue, send));
-    if (auto answer = sent_before(core, queue, send, context.now))
+    const bool is_in_turn = has_predecessors(queue, send, context.now);
+    if (auto answer = sent_before(core, queue, send, context.now)) {
+        if (*answer && is_in_turn) advance_chain(core, queue, send, context.now);
         return count_duplicate(queue, send, *std::move(answer));
-    if (!has_predecessors(queue, send, context.now))
-        return refuse(Reason::out_of_range, std::string(follows_field));
+    }
+    if (!is_in_turn) return refuse(Reason::out_of_range, std::string(follows_field));
     const auto skipped = known_jobs + taken_before(core, queue, send.stream);
     if (skipped == send.bodies.size()) {
         set_halt_limit(core, queue, send);
@@ -915,6 +930,7 @@ Outcome send_to_queue(Core& core, const Context& context, const Send& send, Size
     if (!send.stream.source.empty())
         core.streams.advance(queue.id(), source, positions.back(), context.now);
     remember(core, queue, context, send, sent);
+    advance_chain(core, queue, send, context.now);
     core.reschedule(queue);
     return sent;
 }

@@ -84,6 +84,11 @@ void Dedup::drop(Flush& flush, std::map<std::uint64_t, Entry>::iterator at) {
     by_number_.erase(at);
 }
 
+void Dedup::forget_link(Flush& flush, std::string_view id) {
+    if (const auto at = by_id_.find(id); at != by_id_.end() && at->second->earlier.is_link())
+        drop(flush, by_number_.find(at->second->key.minor));
+}
+
 /// Later sends have higher numbers and higher message ids.
 void Dedup::withdraw(Flush& flush, std::uint64_t message) {
     if (empty()) return;

@@ -20,6 +20,9 @@ public:
     struct Earlier {
         Sent sent;                             // the answer that it got
         std::optional<std::uint64_t> content;  // a digest; nothing: from before version 2
+
+        /// Whether the id is a Send::link_id, which stands for no message.
+        bool is_link() const { return sent.count == 0; }
     };
     /// The send with this id, less than dedup_seconds before `now`.
     std::optional<Earlier> find(std::string_view id, Stamp now) const;
@@ -28,6 +31,7 @@ public:
                   Earlier earlier, Stamp now);
     /// Sends with lower numbers are no longer found; expire_one drops them one by one.
     void forget_before(std::uint64_t number) { first_ = number; }
+    void forget_link(Flush& flush, std::string_view id);  // Other ids stay.
     /// `message` was rolled back. Forgets its send once all of its messages were.
     void withdraw(Flush& flush, std::uint64_t message);
     /// Drops the oldest entry if it has expired or was forgotten. Returns whether it did.

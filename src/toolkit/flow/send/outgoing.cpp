@@ -12,7 +12,6 @@
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/print.h"
-#include "client/answer.h"
 
 namespace cmq::cmd {
 namespace {
@@ -92,14 +91,15 @@ Status Outbox::add(OutgoingMessage&& message) {
         return {};
     }
     constexpr auto bytes_max = static_cast<std::size_t>(broker::batch_bytes_max);
-    const bool is_full = waiting_.size() >= batch_size() ||
-                         waiting_bytes_ + message.body.size() > bytes_max ||
-                         (!waiting_.empty() && !same(waiting_.front(), message));
-    if (is_full) {
+    const bool differs = !waiting_.empty() && !same(waiting_.front(), message);
+    if (differs || waiting_.size() >= batch_size() ||
+        waiting_bytes_ + message.body.size() > bytes_max) {
         const auto count = waiting_.size();
         CMQ_TRY(send_batch(std::exchange(waiting_, {})));
         waiting_.reserve(count);  // The next batch is probably as long.
     }
+    if (differs && !shares_requests_)  // If the format is not known, the plain requests still work.
+        shares_requests_ = client_.format().value_or(broker::oldest_format) >= broker::format_21;
     waiting_bytes_ += message.body.size();
     waiting_.push_back(std::move(message));
     return {};
@@ -141,17 +141,23 @@ std::size_t Outbox::batch_size() const {
 /// messages that come from another queue are in doubt if the command is killed.
 bool Outbox::is_window_full() const {
     constexpr std::size_t few = 16, many = 64, bytes_max = 4 << 20;
+    if (pace_ == Pace::single) return under_way_.size() > pipeline_->gathered();
     if (under_way_.size() < few) return false;
     const auto batches = under_way_.back().messages.front().origin.empty() ? many : few;
     return messages_under_way_ >= batches * batch_size() || bytes_under_way_ >= bytes_max ||
            under_way_.size() >= client::Pipeline::calls_max;
 }
 
-/// Returns whether the batch of `message` may follow another, and be followed. The broker must not
-/// remember its deduplication id from an earlier command, unless that had the same chain (D4d).
+/// Returns whether the deduplication id of the batch of `message` may be followed. The broker must
+/// not remember it from an earlier command, unless that had the same chain (D4d).
+bool Outbox::has_fresh_id(const OutgoingMessage& message) const {
+    return message.options.dedup_id.empty() && (message.origin.empty() || pace_ == Pace::chained);
+}
+
+/// Returns whether the batch of `message` may follow another, and be followed.
 bool Outbox::may_chain(const OutgoingMessage& message) const {
-    return target_.checks_follows && pace_ != Pace::single && is_ordered(message.options) &&
-           message.options.dedup_id.empty() && (message.origin.empty() || pace_ == Pace::chained);
+    return target_.checks_follows && !is_serial() && is_ordered(message.options) &&
+           (shares_requests() || has_fresh_id(message));
 }
 
 /// Returns whether a batch under way must be stored first. If that were refused for the moment, a
@@ -160,10 +166,9 @@ bool Outbox::must_wait(const OutgoingMessage& message) const {
     const auto& options = message.options;
     if (!is_ordered(options)) return false;
     const auto* last = last_of(order_of(options));
-    if (last && !(may_chain(last->messages.front()) && may_chain(message))) return true;
-    return !options.dedup_id.empty() && std::ranges::any_of(under_way_, [&](const Batch& batch) {
-        return batch.messages.front().options.dedup_id == options.dedup_id;
-    });
+    if (last && (last->link.empty() || !may_chain(message))) return true;
+    const auto twin = by_dedup_id_.find(options.dedup_id);
+    return twin != by_dedup_id_.end() && twin->second->order != order_of(options);
 }
 
 /// The first batch goes out alone: a wrong name or a missing queue is an error before more is read.
@@ -175,7 +180,7 @@ Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
     while (must_wait(messages.front())) CMQ_TRY(settle_oldest());
     std::string order(order_of(options));
     const bool stays_in_group = is_ordered(options) && last_group_.value_or(order) == order;
-    const bool is_alone = pace_ == Pace::single || (stays_in_group && !may_chain(messages.front()));
+    const bool is_alone = is_serial() || (stays_in_group && !may_chain(messages.front()));
     if (is_ordered(options)) last_group_ = order;
     auto call = call_of(messages);
     // Ids are printed in the order of the messages, also when this batch is refused here.
@@ -186,7 +191,8 @@ Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
     Batch batch{std::move(messages), *std::move(call), std::move(order)};
     if (!pipeline_ || is_alone) {
         CMQ_TRY(settle(batch, client_.put(batch.call)));
-        if (!pipeline_ && !is_alone) pipeline_ = CMQ_TRY(client_.pipeline());
+        if (!pipeline_ && !is_alone)
+            pipeline_ = std::make_unique<client::SendPipeline>(CMQ_TRY(client_.pipeline()));
         return {};
     }
     ask(std::move(batch));
@@ -204,16 +210,24 @@ void Outbox::ask(Batch batch) {
     batch.follows = previous != nullptr;
     batch.asked_at = SystemClock().wall();
     if (previous) {
-        parameters.emplace_back("follows", dedup_id_in(previous->call));
+        parameters.emplace_back("follows", previous->link);
         const auto& group = previous->messages.front().options.group;
         if (group != first.options.group) parameters.emplace_back("followsGroup", group);
     }
-    pipeline_->ask(batch.call);
+    if (may_chain(first) && has_fresh_id(first)) {
+        batch.link = dedup_id_in(batch.call);
+    } else if (may_chain(first)) {
+        batch.link = parameters.emplace_back("linkId", hex_encode(random_bytes(16))).second;
+    }
+    shares_requests() ? pipeline_->gather(batch.call, batch.messages.size())
+                      : pipeline_->ask(batch.call);
     parameters.resize(own);
     for (const auto& parameter : parameters) batch.bytes += parameter.second.size();
     bytes_under_way_ += batch.bytes;
     messages_under_way_ += batch.messages.size();
-    under_way_.push_back(std::move(batch));
+    const auto& asked = under_way_.emplace_back(std::move(batch));
+    if (const auto& id = asked.messages.front().options.dedup_id; !id.empty())
+        by_dedup_id_[id] = &asked;
 }
 
 /// Borrows the bodies of `messages` in place of copying them, and puts them back.
@@ -238,14 +252,15 @@ Result<client::Call> Outbox::call_of(std::vector<OutgoingMessage>& messages) con
 /// broker that the client found then. If it found none, no other batch is sent again: the broker
 /// forgets deduplication ids after some minutes, and would store them twice.
 Status Outbox::settle_oldest() {
+    const auto known = by_dedup_id_.find(under_way_.front().messages.front().options.dedup_id);
+    if (known != by_dedup_id_.end() && known->second == &under_way_.front())
+        by_dedup_id_.erase(known);
     auto batch = std::move(under_way_.front());
     under_way_.pop_front();
     bytes_under_way_ -= batch.bytes;
     messages_under_way_ -= batch.messages.size();
-    const auto answer = pipeline_->next(target_.gives_up);
+    auto stored = pipeline_->next(target_.gives_up);
     is_hopeless_ = is_hopeless_ || (target_.gives_up && target_.gives_up());
-    auto stored = answer ? client::decode_stored(*answer)
-                         : Result<client::Stored>(tl::unexpected(answer.error()));
     const bool is_stored = stored.has_value();
     stored_in_a_row_ = is_stored ? stored_in_a_row_ + batch.messages.size() : 0;
     const bool may_be_stored = is_stored || stored.error().code == Code::unknown_outcome;
@@ -263,7 +278,8 @@ Status Outbox::settle_oldest() {
     if (!stored && !is_hopeless_ &&
         (is_chain_broken || client::next_after(stored.error()) == client::Next::retry ||
          stored.error().code == Code::unauthenticated)) {
-        is_cut_off_ = is_cut_off_ || !answer || !client::is_rate_limited(stored.error());
+        const bool is_unanswered = stored.error().number == 0;
+        is_cut_off_ = is_cut_off_ || is_unanswered || !client::is_rate_limited(stored.error());
         if (stored.error().code == Code::unknown_outcome)
             batch.call.lost = {stored.error(), batch.asked_at};
         auto again = client_.put(batch.call);
@@ -281,6 +297,7 @@ Status Outbox::settle_oldest() {
 
 Result<client::Stored> Outbox::put_when_room(const client::Call& call, Error full) {
     pace_ = Pace::single;  // Further batches must not overtake those that wait.
+    shares_requests_ = false;
     const auto since = Steady::clock::now();
     while (!is_hopeless_ && target_.awaits_room && target_.awaits_room(full, since)) {
         auto stored = client_.put(call);

@@ -11,12 +11,14 @@
 #include <set>
 #include <span>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "api/limits.h"
 #include "base/clock.h"
 #include "cli/arguments.h"
 #include "client/client.h"
+#include "client/send_pipeline.h"
 
 namespace cmq::cmd {
 
@@ -50,7 +52,8 @@ std::optional<std::chrono::seconds> delay_left(const client::PeekedMessage& mess
 /// refused because of one message, its messages are sent again one by one, so that only that one
 /// fails. Each batch has a deduplication id, so that one without an answer can be sent again, and
 /// is stored once. Batches go out in the order of their messages. Each waits for the final outcome
-/// of the previous batch of its group, or names that batch as one that it follows (D4d).
+/// of the previous batch of its group, or names that batch as one that it follows (D4d). Once the
+/// options of a stream vary, its batches share requests (D4c).
 class Outbox {
 public:
     /// Where messages go.
@@ -75,7 +78,7 @@ public:
     using Stored = std::function<void(std::span<const OutgoingMessage> messages,
                                       std::span<const std::string> ids)>;
     enum class Pace {
-        single,    // a batch goes out when the one before is stored: messages keep their order
+        single,    // a request goes out when the one before is stored: messages keep their order
         chained,   // as `by_group`, but all messages form one group
         by_group,  // as `ahead`, but messages without a group form a group, as in a FIFO queue
         ahead      // several are under way; a retry may be stored after those of other groups
@@ -109,6 +112,7 @@ private:
         std::vector<OutgoingMessage> messages;
         client::Call call;
         std::string order{};          // see order_of
+        std::string link{};           // what the next of its group follows; empty: it must wait
         std::size_t bytes = 0;        // of its parameters
         Stamp asked_at{};             // in the pipeline
         std::uint64_t overtakes = 0;  // an earlier message that was sent again meanwhile; 0: none
@@ -121,11 +125,17 @@ private:
     }
     /// Returns the group within which a message with `options` keeps its order.
     std::string_view order_of(const client::SendOptions& options) const {
-        return pace_ == Pace::chained ? std::string_view() : options.group;
+        return pace_ == Pace::chained || pace_ == Pace::single ? std::string_view() : options.group;
     }
     const Batch* last_of(std::string_view order) const;
     std::size_t batch_size() const;
     bool is_window_full() const;
+    bool shares_requests() const { return shares_requests_.value_or(false); }
+    /// Returns whether each batch must be stored before the next is asked for.
+    bool is_serial() const {
+        return pace_ == Pace::single && !(shares_requests() && target_.checks_follows);
+    }
+    bool has_fresh_id(const OutgoingMessage& message) const;
     bool may_chain(const OutgoingMessage& message) const;
     bool must_wait(const OutgoingMessage& message) const;
     void ask(Batch batch);
@@ -145,8 +155,11 @@ private:
     Stored stored_;
     std::vector<OutgoingMessage> waiting_;
     std::size_t waiting_bytes_ = 0;
-    std::unique_ptr<client::Pipeline> pipeline_;  // from the second batch on
-    std::deque<Batch> under_way_;                 // sent there, not answered yet
+    std::unique_ptr<client::SendPipeline> pipeline_;  // from the second batch on
+    std::deque<Batch> under_way_;                     // sent there, not answered yet
+    /// The latest batch under way with each deduplication id that a user has given.
+    std::unordered_map<std::string, const Batch*> by_dedup_id_;
+    std::optional<bool> shares_requests_;  // nothing: all messages so far had the same options
     std::size_t messages_under_way_ = 0, bytes_under_way_ = 0;
     std::size_t stored_in_a_row_ = 0;  // messages that the pipeline has stored since its last error
     std::optional<std::string> last_group_;  // of the last batch that keeps an order
