@@ -36,15 +36,18 @@ void give_up_claim(State& state, std::uint32_t slot, std::uint32_t count) {
     state.slots[slot].asked -= count;
 }
 
-/// Returns whether the messages of a lost answer are ready again soon, and have lost no attempt. A
-/// single slot runs its jobs in order, which a lost answer would change.
-bool drain_may_await_lost(const State& state) {
-    constexpr std::int64_t wait_seconds_max = 60;
-    if (!state.rules.end.are_ready || state.rules.slots == 1 || state.rules.timeout || !state.queue)
-        return false;
+/// Returns whether a consumer with a limit can await the messages of a lost answer: they are ready
+/// again soon, well before the deadline, and have lost no attempt. They would come out of order, so
+/// this is only for jobs, and for printing a FIFO queue, whose groups wait for them.
+bool may_await_lost(const State& state) {
+    constexpr std::chrono::seconds wait_max{60};
+    if (!state.queue || state.rules.use == Rules::Use::forward) return false;
     const auto& its = state.queue->attributes;
-    return its.visibility_timeout <= wait_seconds_max && its.retry_delay == 0 &&
-           its.dead_letters.empty() && !its.results;
+    if (state.rules.use == Rules::Use::print && !its.fifo) return false;
+    const std::chrono::seconds lease{its.visibility_timeout};
+    return lease <= wait_max &&
+           state.now.steady + 2 * (lease + short_poll) < state.ending.deadline &&
+           its.retry_delay == 0 && its.dead_letters.empty() && !its.results;
 }
 
 Duration left_until(const State& state, Steady end) {
@@ -59,12 +62,12 @@ std::optional<Duration> next_wait(const State& state, const Slot& slot) {
     if (!state.outage.is_answering && (!end.wait || end.is_never())) return Duration{0};
     // A slot cannot see its reader during a request, and must not renew what that has read.
     if (has_reader(state) && slot.count(Phase::passed) > 0) return Duration{0};
-    if (!end.wait) return {};
+    const bool awaits_lost = state.now.steady < state.ending.hidden_until;
+    if (!end.wait && !awaits_lost) return {};
     auto wait = rest_of_wait(state);
     if (end.empty_for) wait = slot.is_idle ? short_poll : Duration{0};
     const bool has_rate = state.queue && state.queue->attributes.rate > 0;
-    if (end.are_ready && (has_rate || state.now.steady < state.ending.hidden_until))
-        wait = short_poll;
+    if (awaits_lost || (end.are_ready && has_rate)) wait = short_poll;
     const auto overdue = std::min(longest_poll, left_until(state, slot.retry_overdue));
     return std::min<Duration>({wait, std::chrono::ceil<std::chrono::seconds>(overdue),
                                left_until(state, state.ending.deadline)});
@@ -123,6 +126,15 @@ bool may_be_cut(std::size_t bytes) {
     return bytes + broker::max_message_bytes.most > broker::answer_bytes_max;
 }
 
+/// Returns whether an answer with `count` messages of `bytes` in total calls for long receives from
+/// a FIFO queue. As with a window, a long batch of such messages fills half an answer at most.
+bool shows_fifo_flow(const State& state, std::size_t count, std::size_t bytes) {
+    if (!has_long_batches(state) || count < batch_max) return false;
+    const auto& its = state.queue->attributes;
+    return its.fifo && its.max_in_flight == 0 && its.rate == 0 &&
+           2 * bytes * long_batch_max <= broker::answer_bytes_max * count;
+}
+
 /// Widens the prefetch window by the `count` messages of a receive, if that has got all it `asked`
 /// for and output keeps up. The window leaves room for the messages to double in size.
 void resize_window(State& state, std::uint32_t asked, std::size_t count, std::size_t bytes) {
@@ -149,6 +161,9 @@ void accept(State& state, std::uint32_t slot, std::uint32_t asked,
     if (kind == Batch::ahead && state.table.body_bytes() + bytes > window_bytes_max)
         note_gap(state);
     if (kind == Batch::ahead && state.prefetch.has_gap) kind = Batch::surplus;
+    // What a slow output leaves of a long batch goes back, so that it blocks no FIFO group.
+    if (kind == Batch::awaited && messages.size() > batch_max) kind = Batch::ahead;
+    state.prefetch.is_fifo_flowing = shows_fifo_flow(state, messages.size(), bytes);
     resize_window(state, asked, messages.size(), bytes);
     arrive(state, slot, std::move(messages), leased, kind);
 }
@@ -163,7 +178,9 @@ Duration rest_of_wait(const State& state) {
 }
 
 std::uint32_t receive_size(const State& state) {
-    const bool is_long = state.prefetch.window >= long_receives_from && has_long_batches(state);
+    const auto& prefetch = state.prefetch;
+    const bool is_long = (prefetch.window >= long_receives_from && has_long_batches(state)) ||
+                         (prefetch.is_fifo_flowing && prefetch.keeps_up);
     return is_long ? long_batch_max : std::min(state.rules.batch, batch_max);
 }
 
@@ -210,7 +227,7 @@ std::uint32_t claim_with_delete(State& state, std::uint32_t slot, std::size_t de
     const bool is_last = state.prefetch.window == 1 && load(state, its) == deleted;
     if (!is_last || !is_running(state) || state.ending.reader == ReaderIs::gone) return 0;
     if (state.outage.expired || state.now.steady >= state.ending.deadline) return 0;
-    if (!state.rules.end.allows_retries() && !drain_may_await_lost(state)) return 0;
+    if (!state.rules.end.allows_retries() && !may_await_lost(state)) return 0;
     if (state.is_serial) return 0;
     if (its.plain_deletes == 0) {
         state.prefetch.has_gap = false;
@@ -243,6 +260,7 @@ void on(State& state, std::uint32_t slot, Lane lane, Received&& answer) {
     if (messages)
         return accept(state, slot, count, *std::move(messages), state.now, Batch::awaited);
     state.prefetch.window = 1;
+    state.prefetch.is_fifo_flowing = false;
     // The next receive meets an error again.
     if (is_ahead || is_needless || !is_running(state)) return;
     if (!is_empty) return note_failure(state, messages.error());
@@ -258,7 +276,7 @@ void note_next(State& state, std::uint32_t slot, Deleted& answer) {
     if (answer.next && !answer.next->empty())
         return accept(state, slot, count, *std::move(answer.next), state.now, Batch::awaited);
     state.slots[slot].plain_deletes = plain_deletes_after_miss;
-    if (answer.next || !is_drain(state) || !state.queue) return;
+    if (answer.next || state.rules.end.allows_retries() || !state.queue) return;
     const std::chrono::seconds lease{state.queue->attributes.visibility_timeout};
     note_lost(state, count, state.now.steady + lease + short_poll);
 }

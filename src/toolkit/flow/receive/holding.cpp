@@ -130,14 +130,16 @@ void remember(State& state, const Held& held, Started what) {
 /// time, and more as it keeps reading: `| head -3` removes three messages.
 std::uint32_t room_in_output(const State& state, const Slot& slot) {
     constexpr std::uint64_t trust = 8;  // messages to print before one more goes ahead
-    // Only a wide window shows that the output is fast: what has started can no longer go back.
+    // Only long receives show that the output is fast: what has started can no longer go back.
     if (!has_reader(state)) return receive_size(state);
     const auto unread = slot.count(Phase::passed);
     // Pacing a --count would let its first messages come again, in place of later ones.
     if (state.rules.keeps)
         return unread < unread_max || !state.rules.end.is_stream() ? state.rules.batch : 0;
     const auto passed = state.holding.passed;
-    const auto step = std::clamp<std::uint64_t>(passed / trust, 1, batch_max);
+    // Without a window, each step waits for the commit of its delete.
+    const auto step_max = state.prefetch.window == 1 ? receive_size(state) : batch_max;
+    const auto step = std::clamp<std::uint64_t>(passed / trust, 1, step_max);
     const auto most = std::clamp<std::uint64_t>(passed / (2 * trust), step, unread_max);
     return unread + step <= most ? static_cast<std::uint32_t>(step) : 0;
 }

@@ -8,7 +8,8 @@
 // again is released only at exit.
 //
 // Each parallel worker ("slot") handles one batch at a time, and then receives the next. A worker
-// that prints or forwards also prefetches batches, if the queue's settings allow it.
+// that prints or forwards also prefetches batches, if the queue's settings allow it. One that
+// prints a FIFO queue takes long batches instead.
 //
 // These invariants hold after each step, and tests/unit/flow/machine_invariants.h asserts them:
 // - A slot's counts and its list of waiting messages agree with the table.
@@ -130,6 +131,9 @@ struct Prefetch {
     std::uint32_t window = 1;  // in batches of Rules::batch, even if a receive asks for more
     /// Prefetching would reorder messages: some were released, or did not fit a broker response.
     bool has_gap = false;
+    /// The last answer of a FIFO queue had a batch of small messages. One long receive then takes
+    /// the place of a window, since a group delivers nothing while its messages are in flight.
+    bool is_fifo_flowing = false;
 };
 
 /// Whether the broker serves the consumer. All requests except renewals share one time limit, which

@@ -45,8 +45,8 @@ bool fill_batch(State& state, std::uint32_t slot);
 /// Returns how much longer the consumer waits for its next message.
 Duration rest_of_wait(const State& state);
 /// A delete request can also receive new messages, saving a round trip. Returns how many to ask
-/// for; `deleted` is the number being deleted. Returns 0 if the consumer might exit soon, because a
-/// lost response would hide the new messages until their leases end.
+/// for; `deleted` is the number being deleted. A lost response hides the new messages until their
+/// leases end, so a consumer with a limit gets 0 unless it can await them without harm.
 std::uint32_t claim_with_delete(State& state, std::uint32_t slot, std::size_t deleted);
 void on(State& state, std::uint32_t slot, Lane lane, Received&& answer);
 /// Handles the new messages in the response to a combined delete-and-receive request.
