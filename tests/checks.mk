@@ -67,6 +67,7 @@ bench-cost: $(BUILD)/cmq $(if $(filter --check,$(ARGS))$(wildcard build/sources/
 	+@tests/bench/all_counts.sh '$^' $(ARGS)
 bench-commands: $(BUILD)/cmq build/peers
 	+@$(PYTHON) -B tests/bench/commands.py $^
+	+@$(PYTHON) -B tests/bench/paths.py $<
 	+@$(PYTHON) -B tests/bench/growth.py $<
 peer_programs := $(addprefix $(BUILD)/bench/,peer_load sqs_load bare_log)
 bench-peers: $(BUILD)/cmq $(peer_programs) build/peers

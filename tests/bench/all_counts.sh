@@ -20,5 +20,5 @@ $python "$here/wire_bytes.py" "$cmq" $check
 $python "$here/compaction.py" "$cmq" $check
 $python "$here/cold_reads.py" "$cmq" $check
 $python "$here/many_objects.py" "$cmq" build/bench-cost $check
-$python "$here/commits.py" "$cmq" $check
+$python "$here/paths.py" "$cmq" --budgets $check
 [ -z "$check" ] || $python "$here/unauthenticated.py" "$cmq"

@@ -47,7 +47,7 @@ def control_callgrind(broker, option):
 class ProductionBroker(Broker):
     """Unlike a development broker, it verifies the signatures of SQS requests. With `joins`, it is a further node."""
 
-    def __init__(self, cmq, name="data", joins=False, tcps=False, **options):
+    def __init__(self, cmq, name="data", joins=False, tcps=False, private_pushes=False, **options):
         if joins:
             cmq("cluster", "join", cmq.environment["CMQ_ENDPOINT"], "--port", "0",
                 "--token", cmq("cluster", "token").strip(), "--data", cmq.home / name)
@@ -56,6 +56,8 @@ class ProductionBroker(Broker):
         on_any_port, file = "http|tcp" if joins else "https|http|tcp|peer", cmq.home / name / "cmq.yaml"
         on_any_port += "|tcps" if tcps else ""
         file.write_text(re.sub(rf"(?m)^( *)#?(({on_any_port})_port):.*", r"\1\2: 0", file.read_text()))
+        if private_pushes:
+            file.write_text(file.read_text().replace("private_networks: false", "private_networks: true"))
         super().__init__(cmq, "--config", file, name=name, dev=False, **options)
 
     def has_spare_log_files(self):

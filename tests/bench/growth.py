@@ -175,22 +175,25 @@ def run_script(cmq: Command, script: str, n: int) -> Cost:
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
 
 
+def cpu_seconds_of(broker: Broker) -> float:
+    return time.clock_gettime(~broker.process.pid << 3 | 2)  # the clock that clock_getcpuclockid(3) returns
+
+
 def costs(binary: str, rows: list[tuple[str, Action]], n: int) -> Iterator[Cost]:
     """Yields the cost of each row."""
     with Command(binary) as cmq:
         broker = Broker(cmq)
         client = client_for(broker)
         process = Path(f"/proc/{broker.process.pid}")
-        cpu_clock = ~broker.process.pid << 3 | 2  # as clock_getcpuclockid(3) returns it
         for _, action in rows:
             signal.alarm(SECONDS_MAX)
             (process / "clear_refs").write_text("5")  # resets the peak memory
-            before = time.clock_gettime(cpu_clock)
+            before = cpu_seconds_of(broker)
             seconds, memory = run_script(cmq, action, n) if isinstance(action, str) else (0, 0)
             if callable(action):
                 action(client, n)
             peak = int(re.findall(r"VmHWM:\s*(\d+)", (process / "status").read_text())[0]) / 1024
-            yield seconds + time.clock_gettime(cpu_clock) - before, max(memory, peak)
+            yield seconds + cpu_seconds_of(broker) - before, max(memory, peak)
 
 
 def main() -> None:
