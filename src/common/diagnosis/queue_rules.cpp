@@ -282,10 +282,13 @@ void check_consumers(Report& report, const QueueFacts& queue) {
     const auto idle = report.facts.asked.idle;
     const bool is_received = queue.push == QueueFacts::Push::none && queue.target.empty();
     if (is_received) check_failing_message(report, queue);
-    if (queue.ready == 0) return;
+    // A paused subscription also holds back the messages that await a retry.
+    const auto waiting =
+        queue.is_paused && queue.type == Type::subscription ? queue.messages : queue.ready;
+    if (waiting == 0) return;
     const bool has_consumer =
         queue.in_flight + queue.parked > 0 || queue.consumer_seen.value_or(idle) < idle;
-    const auto ready = counted(queue.ready, "message");
+    const auto ready = counted(waiting, "message");
     const auto backlog = ready + ", the oldest ready for " + rounded_time(queue.waited);
     if (report.takes_dead_letters(queue) && !has_busy_worker(queue)) {
         report.add(queue, {"dead-letters", "dead-letter " + title_of(queue) + " holds " + ready,

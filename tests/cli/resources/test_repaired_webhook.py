@@ -1,4 +1,4 @@
-"""`cmq doctor` stops reporting a webhook once a test or a delivery has succeeded."""
+"""`cmq doctor` stops reporting a webhook once a test or a delivery has succeeded, or it has a new target."""
 
 import http.server
 import json
@@ -43,9 +43,13 @@ def webhook(cmq: Command, broker: Broker) -> Iterator[Webhook]:
         server.shutdown()
 
 
+def findings(cmq: Command) -> dict[str, str]:
+    found = json.loads(cmq("doctor", "-o", "json", statuses=None))["findings"]
+    return {each["finding"]: each["what"] for each in found}
+
+
 def is_reported(cmq: Command) -> bool:
-    findings = json.loads(cmq("doctor", "-o", "json", statuses=None))["findings"]
-    return any(each["finding"] == "subscription-fails" for each in findings)
+    return "subscription-fails" in findings(cmq)
 
 
 def test_a_successful_test_ends_the_finding(cmq: Command, broker: Broker, webhook: Webhook) -> None:
@@ -74,3 +78,22 @@ def test_a_test_keeps_the_backlog_and_the_next_failure_counts(cmq: Command, webh
     cmq("release", "events.hook", "--delayed")
     wait_until("the delivery", lambda: cmq.json("subscription", "show", "events.hook")["delivered"] == 1)
     cmq("doctor")
+
+
+def test_only_a_new_target_clears_the_last_error(cmq: Command, webhook: Webhook) -> None:
+    cmq("subscription", "pause", "events.hook")
+    url = f"http://127.0.0.1:{webhook.server_port}/"
+    cmq("subscription", "set", "events.hook", "--to", url)
+    assert "503" in cmq.json("subscription", "show", "events.hook")["failure"]
+    cmq("subscription", "set", "events.hook", "--to", url + "new")
+    assert not cmq.json("subscription", "show", "events.hook")["failure"]
+    assert list(findings(cmq)) == ["paused"]
+    cmq("subscription", "resume", "events.hook")
+    wait_until("the finding", lambda: is_reported(cmq))
+
+
+def test_a_pause_counts_the_messages_that_await_a_retry(cmq: Command, webhook: Webhook) -> None:
+    cmq("subscription", "pause", "events.hook")
+    assert "1 message" in findings(cmq)["paused"]
+    cmq("publish", "events", "two")
+    assert "2 messages" in findings(cmq)["paused"]

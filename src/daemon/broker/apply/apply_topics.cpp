@@ -331,6 +331,8 @@ void store_settings(Core& core, Subscription& subscription, const SetSubscriptio
     const bool begins_stream =
         subscription.protocol != Protocol::stream && protocol == Protocol::stream;
     if (begins_stream && core.format >= format_20) subscription.secret.clear();
+    const bool has_new_target =
+        to && (to->protocol != subscription.protocol || to->address != subscription.address);
     if (to) set(core, subscription, *to);
     subscription.secret = command.secret.value_or(subscription.secret);
     subscription.old_secret = old_secret;
@@ -341,7 +343,8 @@ void store_settings(Core& core, Subscription& subscription, const SetSubscriptio
     const auto& named = command.attributes;
     if (to || command.secret || named.headers || named.basic_auth || named.content_type)
         begin_anew(core, waiting, subscription, core.clock);
-    adapt_in(core, waiting, subscription, named);
+    adapt_in(core, waiting, subscription, named);  // This still reads the last failure.
+    if (has_new_target && core.format >= format_21) core.topics.note(subscription, "", core.clock);
     if (protocol == Protocol::queue && (named.rate || named.burst || named.pause))
         move_now(core, subscription);
     core.wake(waiting);
