@@ -91,6 +91,22 @@ export const fullRunOnly = {
     await loseAnswer(tab, "Save and redrive", "RedriveMessagesById");
     assert.match(await confirm(tab, "Save and redrive"), /already left failed/);
     assert.equal(await bodiesIn(broker, "jobs"), "mended");
+
+    test.step("after the send, the dialog keeps what it sent, and repeats only the deletion");
+    await open(tab, "/queues/jobs", "mended");
+    await tab.button("Edit message").click();
+    await tab.fill({ Action: "Send as a new message", Name: "failed", Body: "copy" });
+    await tab.page.route("**/v2/index.php", async (route) => {
+      const isSend = route.request().postData().includes("Action=SendMessage");
+      if (isSend) await tab.fill({ Body: "late" });
+      return route.fallback();
+    });
+    await loseAnswer(tab, "Send", "DeleteMessagesById");
+    assert.equal(await tab.dialog.locator(".field :enabled").count(), 0);
+    assert.equal(await tab.dialog.getByLabel("Body", { exact: true }).inputValue(), "copy");
+    assert.match(await tab.dialog.getByRole("group").innerText(), /^cmq delete jobs [^&|]*$/);
+    assert.match(await confirm(tab, "Send"), /^Sent.*already left/);
+    assert.equal(await bodiesIn(broker, "failed"), "copy");
   },
 
   async "a loss that has grown is shown once more, and Edit says what else it does"(test) {

@@ -90,13 +90,14 @@ function resend(context, queue, message, { title, fields, deletes }) {
       },
     ],
     command(values) {
+      const deletion = command("delete", [queue], selectionOptions([message]));
+      if (sent) return deletion;
       const write = command(values.verb ?? "send", [values.to || "QUEUE"], { "--ndjson": true });
       const steps = [`printf %s ${quote(recordOf(edited(message, values)))} |\n${write}`];
-      if (values.deletes === "on")
-        steps.push(command("delete", [queue], selectionOptions([message])));
+      if (values.deletes === "on") steps.push(deletion);
       return steps.join(" &&\n");
     },
-    async run(values, { accepted }) {
+    async run(values, { accepted, lock }) {
       if (isOfSubscription && values.verb === "publish" && !sent && !accepted)
         throw new Warning(
           `This message was for ${origin}. Every matching subscription of ${values.to} will get ` +
@@ -106,6 +107,7 @@ function resend(context, queue, message, { title, fields, deletes }) {
       sent ??= await send({ ...to, ...paramsOf(edited(message, values)) });
       const { msgId, notice } = sent;
       if (values.deletes !== "on") return notice;
+      lock();
       const { deletedMsgNum } = await api
         .change("DeleteMessagesById", selectionParams(queue, [message]))
         .catch((error) => {

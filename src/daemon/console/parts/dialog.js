@@ -45,6 +45,7 @@ import { button, commandLine } from "./widgets.js";
  * @typedef {object} Task
  * @property {AbortSignal} signal
  * @property {(progress: string) => void} report
+ * @property {() => void} lock Fixes the fields at the values of this run, once they took effect.
  * @property {Warning} [accepted] What the user has just confirmed about these values.
  */
 
@@ -80,6 +81,7 @@ class ActionDialog {
   /** @type {Warning | undefined} */
   #warning;
   #isRunning = false;
+  #isLocked = false;
   #copyLabel = "Copy";
   #context;
   #actions;
@@ -157,11 +159,15 @@ class ActionDialog {
       this.#status = progress;
       this.#draw();
     };
+    const lock = () => {
+      Object.assign(this.#typed, values); // The user may have typed since the press.
+      this.#isLocked = true;
+    };
     try {
       const blank = this.#fields.find(({ name, required }) => required && !values[name]);
       if (blank) throw new Error(`${blank.label}: fill in this field. Spaces alone do not count.`);
       const { signal } = this.#closed;
-      const notice = await this.#action.run(values, { signal, report, accepted });
+      const notice = await this.#action.run(values, { signal, report, lock, accepted });
       if (this.#action.staysOpen) {
         this.#status = notice;
       } else {
@@ -224,7 +230,11 @@ class ActionDialog {
   /** @param {Field} field */
   #input({ name, type, choices, hint, rows, required }) {
     const value = this.#typed[name];
-    const common = { id: `field-${name}`, "aria-describedby": hint && `hint-${name}` };
+    const common = {
+      id: `field-${name}`,
+      "aria-describedby": hint && `hint-${name}`,
+      disabled: this.#isLocked,
+    };
     if (type === "checkbox") {
       const onchange = () => this.#change(name, value === "on" ? "off" : "on");
       return h("input", { ...common, type, checked: value === "on", onchange });
