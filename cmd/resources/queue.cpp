@@ -679,10 +679,18 @@ struct Export final : Looking {
     }
 };
 
+/// Joins the first ten names, and counts the others.
+std::string first_names(Words names) {
+    constexpr std::size_t named_max = 10;
+    const auto total = names.size();
+    names.resize(std::min(total, named_max));
+    if (total > named_max) names.push_back("and " + std::to_string(total - named_max) + " more");
+    return joined(names, ", ");
+}
+
 /// Returns a sentence that names the subscriptions and schedules which feed `queue`, as far as the
 /// key may list them. A failed look-up adds a sentence too, since it must not prevent a deletion.
 std::string feeder_notice(client::Client& client, const std::string& queue) {
-    constexpr std::size_t named_max = 10;
     const auto subscriptions = client.topics().all_subscriptions("");
     const auto schedules = client.schedules();
     Words names;
@@ -693,11 +701,8 @@ std::string feeder_notice(client::Client& client, const std::string& queue) {
     if (schedules)
         for (const auto& each : *schedules)
             if (each.queue == queue) names.push_back("schedule " + each.name);
-    const auto total = names.size();
-    names.resize(std::min(total, named_max));
-    if (total > named_max) names.push_back("and " + std::to_string(total - named_max) + " more");
     std::string notice;
-    if (total > 0) notice = " These feed it, and will fail: " + joined(names, ", ") + '.';
+    if (!names.empty()) notice = " These feed it, and will fail: " + first_names(names) + '.';
     if (!subscriptions || !schedules) notice += " Could not list everything that feeds it.";
     return notice;
 }
@@ -738,7 +743,10 @@ Status QueueEmptying::ask(const Context& context, client::Client& client) const 
                 " that a rewind could restore";
     std::string notice;
     if (call == &client::Client::delete_queue) {  // A purge keeps the results.
-        notice = feeder_notice(client, queue);
+        if (!details.dead_letter_sources.empty())
+            notice = " It is the dead-letter queue of " + first_names(details.dead_letter_sources) +
+                     ". Change that first, or the deletion may be refused.";
+        notice += feeder_notice(client, queue);
         if (details.undeleted() > 0) notice += outbox_notice(client, queue);
         const auto tickets = client::Ticket::list(client, queue);
         if (tickets && !tickets->empty())

@@ -39,6 +39,22 @@ def test_queue_delete_names_the_feeders_that_the_key_may_list(broker):
     cmq("queue", "delete", "orders", "--yes", variables=owner)
 
 
+def test_queue_delete_names_the_sources_of_dead_letters_that_the_key_may_inspect(broker):
+    cmq = broker.cmq
+    cmq("queue", "create", "own-dead")
+    for queue in "own-source", "far-source":
+        cmq("queue", "create", queue, "--dead-letter=own-dead", "--max-receives=1")
+
+    def named(**options):
+        question = cmq.run("queue", "delete", "own-dead", statuses=(2,), **options).stderr
+        return sorted(re.findall(r"\w+-source", question))
+
+    assert named() == ["far-source", "own-source"]
+    key = cmq.json("key", "create", "team", "--allow=manage:own-*")
+    team = {"CMQ_SECRET_ID": key["secret_id"], "CMQ_SECRET_KEY": key["secret_key"], "CMQ_SECRET_KEY_FILE": None}
+    assert named(variables=team) == ["own-source"]
+
+
 def test_read_ticket_lists_only_the_running_jobs_of_its_own_ticket(broker):
     cmq, key = broker.cmq, Key(broker.address(), *broker.key)
     cmq("queue", "create", "work", "--results=on", "--visibility-timeout=1h")

@@ -1,6 +1,7 @@
 // Dialogs name what depends on their object, and a running job is stopped instead of deleted.
 
 import assert from "node:assert/strict";
+import { failMessages } from "./broker.mjs";
 
 const cutInside = `${"x".repeat(47)}€ and <b>the rest</b>`;
 
@@ -45,6 +46,21 @@ export const fullRunOnly = {
     await tab.button("Delete", tab.dialog).click();
     await tab.notice();
     assert.equal(await broker.shell("cmq queue list -o 'template={queue}'"), "other");
+
+    test.step("a dead-letter queue names its sources, and can be redriven without any");
+    await broker.shell(`
+      cmq queue create dead; cmq queue set other --dead-letter dead --max-receives 1
+      cmq subscribe shop audit --dead-letter dead --max-receives 1
+      cmq send other one; ${failMessages("other", 1)}`);
+    await tab.go("/queues/dead");
+    await readDialog(tab, tab.button("Delete queue"), "other", "shop.audit");
+    await broker.shell(`
+      cmq queue set other --dead-letter ''; cmq subscription delete shop.audit --yes`);
+    await tab.card("Settings").getByRole("link").first().waitFor({ state: "detached" });
+    await tab.button("Redrive all").click();
+    await tab.button("Redrive", tab.dialog).click();
+    await tab.button("Redrive all").waitFor({ state: "detached" });
+    assert.equal(await broker.shell("cmq queue peek other -o plain"), "one");
   },
 
   async "a ticket counts its retries, opens whole inputs, and leads to Stop"(test) {

@@ -215,14 +215,30 @@ export function purgeQueue(context, queue) {
   });
 }
 
+/** @param {string[]} names */
+function firstNames(names) {
+  const namedMax = 10;
+  const others = names.length > namedMax && `, and ${counted(names.length - namedMax, "other")}`;
+  return h("strong", names.slice(0, namedMax).join(", "), others);
+}
+
+/** @param {Context} context @param {string} queueName @param {AbortSignal} signal */
+async function sourceRemark({ api }, queueName, signal) {
+  /** @type {QueueDetails} */
+  const { deadLetterSource } = await api.read("GetQueueAttributes", { queueName }, signal);
+  if (!deadLetterSource?.length) return undefined;
+  return [
+    " It is the dead-letter queue of ",
+    firstNames(deadLetterSource.map((source) => source.queueName)),
+    ". Change that first, or the deletion may be refused.",
+  ];
+}
+
 /** @param {Context} context @param {string} queueName @param {AbortSignal} signal */
 async function feederRemark(context, queueName, signal) {
-  const namedMax = 10;
   const { names, isPartial } = await loadFeeders(context, queueName, signal);
-  const others = names.splice(namedMax);
-  if (others.length > 0) names.push(`and ${counted(others.length, "other")}`);
   return [
-    names.length > 0 && [" These feed it, and will fail: ", h("strong", names.join(", ")), "."],
+    names.length > 0 && [" These feed it, and will fail: ", firstNames(names), "."],
     isPartial && " Could not list everything that feeds it.",
   ];
 }
@@ -240,6 +256,7 @@ export function deleteQueue(context, queue) {
     preview: (values, signal) =>
       Promise.all([
         contentsOf(context, queueName)?.(values, signal),
+        sourceRemark(context, queueName, signal),
         feederRemark(context, queueName, signal),
       ]),
     command: () => command("queue delete", [queueName]),

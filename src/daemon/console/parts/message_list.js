@@ -70,6 +70,10 @@ export class MessageList {
     this.#isStale = true;
   }
 
+  showsDeadLetters() {
+    return this.#scan?.messages.some((each) => each.originalQueueName && each.phase !== "deleted");
+  }
+
   /** The list stands still while it is being worked with, or if reading it is expensive. */
   #isPaused() {
     const isExpensive = (this.#scan?.requests ?? 0) > repeatedRequestsMax;

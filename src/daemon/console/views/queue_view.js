@@ -29,11 +29,12 @@ import { badge, button, card, facts, heading, link, loading, none, stats } from 
 
 const sourcesShownMax = 20;
 
-/** @param {Context} context @param {QueueDetails} queue */
-function actions(context, queue) {
+/** @param {Context} context @param {QueueDetails} queue @param {MessageList} messages */
+function actions(context, queue, messages) {
   const { rights } = context;
   const mayManage = rights.may("manage", queue.queueName);
-  const redrives = queue.deadLetterSource && rights.mayRedrive(queue.queueName);
+  const hasDeadLetters = queue.deadLetterSource ?? messages.showsDeadLetters();
+  const redrives = hasDeadLetters && rights.mayRedrive(queue.queueName);
   return [
     redrives && button("Redrive all", () => redriveAll(context, queue), "primary"),
     rights.may("send", queue.queueName) &&
@@ -148,7 +149,7 @@ export function queueView(context, queueName) {
             pauseBadge(queue.pauseSeconds),
             dropBadge(queue, api.now()),
           ),
-          actions: actions(context, queue),
+          actions: actions(context, queue, messages),
         }),
         findings.draw(remedies(context, queue)),
         counts(queue, api.now()),
