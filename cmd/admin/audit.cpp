@@ -40,7 +40,8 @@ struct ShowAudit final : Command {
             .offers(Offer::name_space);
         arguments
             .option("--key", key,
-                    "only changes by this key (id, name or description) or its temporary keys")
+                    "only changes by this key or its temporary keys: its id, its name, or its "
+                    "description if it has no name")
             .placeholder("ID")
             .offers(Offer::key);
         arguments.option("--action", action, "only this API action, such as DeleteQueue")

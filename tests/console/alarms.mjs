@@ -92,7 +92,7 @@ export const fullRunOnly = {
     const { secret_id: id, secret_key: secret } = await broker.json("key", "rotate", "deploy");
     await tab.call({ id, secret }, { Action: "CreateQueue", queueName: "new" });
     await tab.go("/access/audit");
-    const filter = tab.field("Key id, name or description");
+    const filter = tab.field("Key, as shown under By");
     await filter.fill("Alice");
     await tab.showsColumn("Audit log", "Target", ["hers"]);
     await tab.showsRow("Audit log", { By: RegExp(`^alice${alice.id}`) });

@@ -34,7 +34,7 @@ import {
 const pageSize = 50;
 const typingPauseMs = 200;
 const auditRequestsMax = 5; // With a filter, a page may be empty and still have a successor.
-const auditFilters = { action: "Action", target: "Target", key: "Key id, name or description" };
+const auditFilters = { action: "Action", target: "Target", key: "Key, as shown under By" };
 
 /** @param {string} label @param {number} length @param {number} total */
 function offsetPager(label, length, total) {
