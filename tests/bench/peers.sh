@@ -12,7 +12,10 @@
 #   LONG_SECONDS (60)  of the long runs, one each of RabbitMQ and cmq, after the rounds; 0 leaves them out
 #   ROWS (all)         a regular expression for the names of the loads below, such as '64 x 1'; ROWS=shape selects the
 #                      six with different numbers of clients and body sizes
-#   SYSTEMS (all)      a regular expression for RabbitMQ, RabbitMQ-TLS, limit, Valkey, NATS, and cmq's TCP, HTTPS, HTTP and SQS
+#   SYSTEMS (all)      a regular expression for RabbitMQ, RabbitMQ-TLS, limit, Valkey, NATS, NATS-sync, and cmq's TCP,
+#                      HTTPS, HTTP and SQS
+#   NATS_SERVER        the path of a nats-server 2.10 or later, in place of that in PEERS. Such a release runs twice: with
+#                      its defaults, and as NATS-sync with `sync_interval: always`
 #   CLIENT (BINARY)    the build whose `cmq bench` makes the load; to compare two builds, give both runs the same
 #   COPIES (in-sync)   with majority, cmq and the bare log acknowledge a send when two replicas have synced it, in all
 #                      rows instead of one
@@ -37,7 +40,7 @@ sqs_load=$(readlink -ev "$3")
 bare_log=$(readlink -ev "$4")
 erl=$(readlink -ev "$5/erl")
 rabbitmq_server=$(readlink -ev "$5/rabbitmq-server")
-nats_server=$(readlink -ev "$5/nats-server")
+nats_server=$(readlink -ev "${NATS_SERVER:-$5/nats-server}")
 valkey_server=$(readlink -e "$5/valkey-server") || true  # the report says why it may be missing
 rounds=${ROUNDS:-3}
 seconds=${SECONDS_EACH:-4}
@@ -56,7 +59,7 @@ trap 'exit 130' INT TERM
 # Senders, receivers, requests outstanding on each connection, messages in each request, the systems, and the name.
 # AMQP, NATS, Valkey and the bare log have no batches, so with them the first load also stands for "single".
 ours='TCP|HTTP|SQS'
-queuing="RabbitMQ|NATS|$ours"
+queuing="RabbitMQ|NATS|NATS-sync|$ours"
 sending="$queuing|Valkey|limit"
 with_tls='RabbitMQ-TLS|HTTPS'
 shaped="RabbitMQ|TCP|$with_tls"
@@ -151,8 +154,14 @@ start_rabbitmq() {
     await 1 joined
 }
 
+nats_sync='sync_interval: always'
+can_nats_sync() {
+    echo "jetstream { $nats_sync }" >"$folder/sync.conf"
+    "$nats_server" -t -c "$folder/sync.conf" >"$folder/sync.log" 2>&1
+}
 start_nats() {
-    local ports
+    local ports sync=''
+    [ "$system" = NATS ] || sync=", $nats_sync"
     read -ra ports < <(measure ports 9)
     port=${ports[0]}
     for number in 1 2 3; do
@@ -160,7 +169,7 @@ start_nats() {
 server_name: "${ports[number - 1]}"
 listen: 127.0.0.1:${ports[number - 1]}
 http: 127.0.0.1:${ports[number + 2]}
-jetstream { store_dir: "$folder/$number" }
+jetstream { store_dir: "$folder/$number"$sync }
 cluster {
     name: bench
     listen: 127.0.0.1:${ports[number + 5]}
@@ -196,7 +205,8 @@ generator() {
     case $system in
         RabbitMQ) command=("$peer_load" amqp "$port" "$senders" "$receivers" "$outstanding" "$messages" "$1" "$size") ;;
         RabbitMQ-TLS) command=("$peer_load" amqps "$port" "$senders" "$receivers" "$outstanding" "$messages" "$1" "$size") ;;
-        NATS | Valkey) command=("$peer_load" "${system,,}" "$port" "$senders" "$receivers" "$outstanding" "$messages" "$1" "$size") ;;
+        NATS | NATS-sync) command=("$peer_load" nats "$port" "$senders" "$receivers" "$outstanding" "$messages" "$1" "$size") ;;
+        Valkey) command=("$peer_load" valkey "$port" "$senders" "$receivers" "$outstanding" "$messages" "$1" "$size") ;;
         limit) command=("$bare_log" "$folder/0" "$senders" "$requests" "$messages" "$(replicas_for "$COPIES")" "$1" "$size" ${rate:+"$rate"}) ;;
         SQS) command=("$sqs_load" "$port" "$queue" "$senders" "$receivers" $(((outstanding + batch - 1) / batch)) "$batch" "$1" "$size") ;;
         TCP | HTTP | HTTPS)
@@ -249,7 +259,7 @@ pick() {
 start_system() {
     case $system in
         RabbitMQ | RabbitMQ-TLS) start_rabbitmq ;;
-        NATS) start_nats ;;
+        NATS | NATS-sync) start_nats ;;
         Valkey) start_valkey ;;
         limit) mkdir "$folder/0" ;;
         *) start_cmq ;;
@@ -296,6 +306,13 @@ run_long() {
     stop_all
 }
 
+systems=(RabbitMQ TCP RabbitMQ-TLS HTTPS limit ${valkey_server:+Valkey} HTTP SQS NATS)
+if can_nats_sync; then
+    systems+=(NATS-sync)
+elif [ -n "${NATS_SERVER:-}" ]; then
+    echo "NATS_SERVER must be 2.10 or later, for $nats_sync: $(<"$folder/sync.log")" >&2
+    exit 2
+fi
 mkdir -p "$output"
 output=$(readlink -f "$output")
 results=$output/results.jsonl
@@ -303,11 +320,11 @@ rabbit=("${rabbitmq_server%/*}"/../plugins/rabbit-[0-9]*)
 measure begin "$results" bytes="$default_size" copies="$(replicas_for "$default_copies")" cores="$(nproc)" \
     processor="$(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)" file_system="$(findmnt -no FSTYPE -T "$folder" | head -n 1)" \
     cmq="$("$cmq" version | sed -n '1s/^cmq //p')" rabbitmq="${rabbit[0]##*/rabbit-}" \
-    erlang="$(cat "${erl%/*}"/../releases/*/OTP_VERSION)" nats="$("$nats_server" -v | grep -o '[0-9.]*$')" \
+    erlang="$(cat "${erl%/*}"/../releases/*/OTP_VERSION)" nats="$("$nats_server" -v | sed 's/.* v//')" \
     valkey="${valkey_server:+$("$valkey_server" --version | sed 's/.* v=//; s/ .*//')}"
 queues=0
 for round in $(seq "$rounds"); do
-    for system in RabbitMQ TCP RabbitMQ-TLS HTTPS limit ${valkey_server:+Valkey} HTTP SQS NATS; do run_round; done
+    for system in "${systems[@]}"; do run_round; done
 done
 round=1
 for system in RabbitMQ TCP; do run_long; done

@@ -51,8 +51,9 @@ TITLES = {
 # These loads differ from another one only for cmq, so the other systems run only that one.
 SAME_FOR_OTHERS = {SEND_SINGLES: SEND_BATCHES, NO_REWIND: BATCHES}
 OURS = ("TCP", "HTTP", "SQS", "HTTPS")
-NAMES = {"RabbitMQ": "RabbitMQ", "NATS": "NATS", "Valkey": "Valkey", "TCP": "cmq TCP", "HTTP": "cmq HTTP",
-         "SQS": "cmq SQS", "limit": "bare log", "RabbitMQ-TLS": "RabbitMQ TLS", "HTTPS": "cmq HTTPS"}
+NAMES = {"RabbitMQ": "RabbitMQ", "NATS": "NATS", "NATS-sync": "NATS, synced", "Valkey": "Valkey", "TCP": "cmq TCP",
+         "HTTP": "cmq HTTP", "SQS": "cmq SQS", "limit": "bare log", "RabbitMQ-TLS": "RabbitMQ TLS",
+         "HTTPS": "cmq HTTPS"}
 WITH_TLS = ("RabbitMQ-TLS", "HTTPS")
 BROKERS = [system for system in NAMES if system != "limit"]
 VALKEY_CAVEAT = "has no consensus and keeps its backlog in memory"
@@ -159,7 +160,7 @@ class Report:
         return Series([run for run in self.runs if (run.system, run.load) == (system, load)])
 
     def of(self, system: str, load: str) -> Series:
-        if load == MAJORITY and system in ("RabbitMQ", "NATS"):  # They never wait for more.
+        if load == MAJORITY and system in ("RabbitMQ", "NATS", "NATS-sync"):  # They never wait for more.
             return self.own(system, SEND_BATCHES)
         return self.own(system, load if system in (*OURS, *WITH_TLS) else SAME_FOR_OTHERS.get(load, load))
 
@@ -253,6 +254,11 @@ class Report:
                 "without snapshots or rewrites of the log. A send is an XADD. It counts when the `WAITAOF 1 2 0` after "
                 'its window reports that all three have synced it. "to Valkey" compares cmq TCP with it.')
 
+    def synced_nats_note(self) -> str:
+        if any(run.system == "NATS-sync" for run in self.runs):
+            return f'"{NAMES["NATS-sync"]}" is the same server with `sync_interval: always`, which syncs every write.'
+        return "A run with syncs needs NATS 2.10 or later; NATS_SERVER names such a program."
+
     def notes(self) -> str:
         given = self.conditions
         synced = "all three replicas have" if given["copies"] == "3" else "two of three replicas have"
@@ -269,7 +275,7 @@ class Report:
             "send when two of three replicas have synced it. A consumer's prefetch is its number of outstanding "
             "messages.",
             f"NATS {given['nats']}: JetStream, three replicas in files, with its defaults. It acknowledges a send "
-            "**without a sync**, so a power cut of all nodes can lose it.",
+            "**without a sync**, so a power cut of all nodes can lose it. " + self.synced_nats_note(),
             self.valkey_note(),
             f"cmq {given['cmq']}: a queue with default settings, which include a rewind of one hour. It acknowledges a "
             f"send when {synced} synced it. SQS is the JSON protocol with Signature Version 4.",

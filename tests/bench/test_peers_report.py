@@ -87,6 +87,16 @@ def test_valkey_has_its_caveat_and_no_figure_for_a_majority(results):
         assert "has no consensus and keeps its backlog in memory" in text
 
 
+def test_nats_with_syncs_has_its_own_column_and_bar(results):
+    tables = report(results, [run(1, "NATS", SENDS, 3000), run(1, "TCP", SENDS + ", majority", 6000)])
+    assert "NATS_SERVER" in tables and "NATS, synced" not in tables
+    tables = report(results, [run(1, "NATS-sync", SENDS, 2000)])
+    assert "| load | NATS | NATS, synced | cmq TCP |" in tables
+    assert "| send, 8 × 256, batches, `--copies majority` | 3,000 | 2,000 | 6,000 |" in tables
+    assert "`sync_interval: always`" in tables
+    assert "NATS, synced" in results.with_name("throughput.svg").read_text(encoding="utf-8")
+
+
 def test_rewind_latency_and_the_long_run(results):
     paced = "publish+consume, 8+8 x 16, quarter rate"
     tables = report(results, [run(1, "TCP", ROUND_TRIPS, 900), run(1, "TCP", ROUND_TRIPS + ", rewind off", 1000),
