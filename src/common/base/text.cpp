@@ -291,9 +291,12 @@ std::string shell_word(std::string_view text) {
 }
 
 bool has_control_characters(std::string_view text) {
-    for (; !text.empty(); text.remove_prefix(1))
+    const auto may_begin = [](auto byte) { return (byte < ' ') | (byte == 0x7f) | (byte == 0xc2); };
+    for (;; text.remove_prefix(1)) {
+        text.remove_prefix(bytes_before(text, may_begin));
+        if (text.empty()) return false;
         if (bytes_of_control(text) > 0) return true;
-    return false;
+    }
 }
 
 std::string printable(std::string_view text, Layout layout) {

@@ -1,4 +1,4 @@
-// wire/json_text.h: writes the JSON of SQS and SNS responses.
+// wire/json_text.h: writes the JSON of SQS and SNS responses, and the strings of `-o json`.
 //
 // The output equals that of nlohmann-json's `dump`, which is slower: it handles strings byte by
 // byte, and most of a response is message bodies.

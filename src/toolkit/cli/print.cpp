@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "cli/text.h"
 #include "config/values.h"
+#include "wire/json_text.h"
 
 namespace cmq::cmd {
 namespace {
@@ -44,46 +45,74 @@ struct ToText {
     }
 };
 
+/// Appends values to `out` as JSON, without building a tree.
 struct ToJson {
-    Json operator()(std::monostate) const { return nullptr; }
-    Json operator()(const std::string& text) const { return to_utf8_lossy(text); }
-    Json operator()(std::uint64_t number) const { return number; }
-    Json operator()(std::int64_t number) const { return number; }
-    Json operator()(bool truth) const { return truth; }
-    Json operator()(Stamp stamp) const { return to_rfc3339(stamp); }
-    Json operator()(std::chrono::seconds duration) const { return duration.count(); }
-    Json operator()(const std::vector<std::string>& texts) const {
-        auto list = Json::array();
-        for (const auto& text : texts) list.push_back(to_utf8_lossy(text));
-        return list;
+    std::string& out;
+
+    void operator()(const Value* value) const { std::visit(*this, *value); }
+    void operator()(std::monostate) const { out += "null"; }
+    void operator()(const std::string& text) const {
+        if (is_utf8(text)) return amazon::append_json_string(out, text);
+        amazon::append_json_string(out, to_utf8_lossy(text));
     }
-    Json operator()(const NamedCounts& counts) const {
-        auto object = Json::object();
-        for (const auto& [name, count] : counts) object[name] = count;
-        return object;
+    void operator()(std::uint64_t number) const { out += std::to_string(number); }
+    void operator()(std::int64_t number) const { out += std::to_string(number); }
+    void operator()(bool truth) const { out += truth ? "true" : "false"; }
+    void operator()(Stamp stamp) const { (*this)(to_rfc3339(stamp)); }
+    void operator()(std::chrono::seconds duration) const {
+        (*this)(std::int64_t{duration.count()});
     }
-    Json operator()(const Pairs& pairs) const {
-        auto object = Json::object();
-        for (const auto& [name, value] : pairs) object[name] = to_utf8_lossy(value);
-        return object;
+    void operator()(const std::vector<std::string>& texts) const {
+        out += '[';
+        for (const auto& text : texts) {
+            if (&text != &texts.front()) out += ',';
+            (*this)(text);
+        }
+        out += ']';
+    }
+    /// Writes an object. A repeated name keeps its first place and gets its last value.
+    template <class Name, class Member>
+    void operator()(const std::vector<std::pair<Name, Member>>& members) const {
+        out += '{';
+        for (auto at = members.begin(); at != members.end(); ++at) {
+            const auto has_name = [at](const auto& other) { return other.first == at->first; };
+            if (std::any_of(members.begin(), at, has_name)) continue;
+            if (at != members.begin()) out += ',';
+            amazon::append_json_string(out, at->first);
+            out += ':';
+            (*this)(std::find_if(members.rbegin(), members.rend(), has_name)->second);
+        }
+        out += '}';
     }
 };
 
-Json to_json(const Value& value) { return std::visit(ToJson{}, value); }
-
-/// JSON does not escape U+007F to U+009F, but terminals interpret them.
-std::string text_of(const Json& json) {
-    auto text = json.dump(-1, ' ', false, Json::error_handler_t::replace);
-    if (!has_control_characters(text)) return text;
-    return json.dump(-1, ' ', true, Json::error_handler_t::replace);
+/// JSON does not escape U+007F to U+009F, but terminals interpret them. A text that has one is
+/// written again in ASCII.
+std::string safe_for_terminals(std::string json) {
+    if (!has_control_characters(json)) return json;
+    return Json::parse(json).dump(-1, ' ', true);
 }
 
-Json versioned() { return Json{{"version", output_version}}; }
+std::string text_of(const Json& json) {
+    return safe_for_terminals(json.dump(-1, ' ', false, Json::error_handler_t::replace));
+}
 
-Json object_of(Json object, const Record& record) {
+std::string json_of(const Value& value) {
+    std::string text;
+    ToJson{text}(&value);
+    return safe_for_terminals(std::move(text));
+}
+
+std::string object_of(const Record& record, Standing standing) {
+    const Value version = std::int64_t{output_version};
+    std::vector<std::pair<std::string_view, const Value*>> members;
+    members.reserve(1 + record.fields.size());
+    if (standing == Standing::alone) members.emplace_back("version", &version);
     for (const auto& [column, value] : record.fields)
-        if (!column.key.empty()) object[column.key] = to_json(value);
-    return object;
+        if (!column.key.empty()) members.emplace_back(column.key, &value);
+    std::string text;
+    ToJson{text}(members);
+    return text;
 }
 
 /// Columns on the terminal, approximately: code points.
@@ -168,12 +197,12 @@ Record record_of(const Table& table, const std::vector<Value>& row) {
 }
 
 void print_json(std::ostream& out, const Table& table) {
-    auto list = Json::array();
-    for (const auto& row : table.rows)
-        list.push_back(object_of(Json::object(), record_of(table, row)));
-    auto whole = versioned();
-    whole[table.name] = std::move(list);
-    out << text_of(whole) << '\n';
+    auto text = "{\"version\":" + std::to_string(output_version) + ',' + json_of(table.name) + ":[";
+    for (const auto& row : table.rows) {
+        if (&row != &table.rows.front()) text += ',';
+        text += object_of(record_of(table, row), Standing::in_list);
+    }
+    out << safe_for_terminals(std::move(text) + "]}") << '\n';
 }
 
 /// Null when there is no such key.
@@ -232,7 +261,7 @@ std::string filled(const Template& pattern, const Record& record, Reader reader)
     return pattern.fill([&](const std::string& key, Template::Shape shape) -> std::string {
         for (const auto& [column, value] : record.fields) {
             if (column.key != key) continue;
-            if (shape == Template::Shape::json) return text_of(to_json(value));
+            if (shape == Template::Shape::json) return json_of(value);
             const auto* text = std::get_if<std::string>(&value);
             return text ? shown_to(reader, *text) : to_text(value);
         }
@@ -241,7 +270,7 @@ std::string filled(const Template& pattern, const Record& record, Reader reader)
 }
 
 std::string json_line(const Record& record, Standing standing) {
-    return text_of(object_of(standing == Standing::alone ? versioned() : Json::object(), record));
+    return safe_for_terminals(object_of(record, standing));
 }
 
 void print(std::ostream& out, const Table& table, const Form& form) {
