@@ -1,7 +1,11 @@
 // `cmq publish` puts messages into a topic, and `cmq topic match` says who would get them.
 #include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
 
 #include "api/attributes.h"
+#include "base/clock.h"
 #include "cli/access.h"
 #include "cli/errors.h"
 #include "cli/print.h"
@@ -9,18 +13,96 @@
 #include "cmd/commands.h"
 #include "cmd/messages/misreading.h"
 #include "cmd/messages/putting.h"
-#include "flow/inspect/queue_watch.h"
 #include "wire/sqs_message.h"
 
 namespace cmq::cmd {
 namespace {
+
+/// The key may lack the right to inspect the topic, and the publish reports other refusals.
+Result<bool> false_unless_outage(const Error& error) {
+    if (client::may_pass(error)) return tl::unexpected(error);
+    return false;
+}
+
+/// Finds out which messages reach a subscription that delivers SNS envelopes to a queue. It
+/// remembers the broker's answers for a second, so that a stream does not ask for each message.
+class EnvelopeRoutes {
+public:
+    EnvelopeRoutes(client::Client& client, std::string topic)
+        : client_(client), topic_(std::move(topic)) {}
+
+    /// Returns whether the topic has such a subscription.
+    Result<bool> exist() {
+        if (SystemClock().steady() < known_.until) return !known_.names.empty();
+        const client::SkippingFaults skipping(client_);
+        const auto listed = client_.topics().subscriptions(topic_);
+        if (!listed) return false_unless_outage(listed.error());
+        Known known;
+        for (const auto& one : *listed) {
+            if (!one.to.starts_with("queue:")) continue;
+            const auto details = client_.topics().subscription(topic_, one.name);
+            if (!details) CMQ_TRY(false_unless_outage(details.error()));
+            if (!details || details->content != "envelope") continue;
+            known.names.insert(one.name);
+            known.reads_body |= details->policy_of_body && !details->policy.empty();
+        }
+        known.until = SystemClock().steady() + std::chrono::seconds{1};
+        known_ = std::move(known);
+        return !known_.names.empty();
+    }
+
+    Result<bool> take(const std::string& body, const client::SendOptions& options) {
+        if (!CMQ_TRY(exist())) return false;
+        auto key = key_of(options);
+        if (const auto found = known_.answers.find(key); found != known_.answers.end())
+            return found->second;
+        const client::SkippingFaults skipping(client_);
+        const auto reached = client_.topics().matching(topic_, options, body);
+        // A refusal is not remembered, since its cause may be this body.
+        if (!reached) return false_unless_outage(reached.error());
+        const bool is_taken = std::ranges::any_of(
+            *reached, [this](const auto& one) { return known_.names.contains(one.name); });
+        const auto bytes = known_.bytes + key.size() + answer_bytes;
+        if (known_.reads_body || bytes > bytes_max) return is_taken;
+        known_.bytes = bytes;
+        known_.answers.emplace(std::move(key), is_taken);
+        return is_taken;
+    }
+
+private:
+    static constexpr std::size_t bytes_max = 1 << 20;
+    static constexpr std::size_t answer_bytes = 128;  // what an answer needs apart from its key
+
+    struct Known {
+        Steady until{};
+        std::set<std::string> names;          // of the subscriptions with envelopes
+        bool reads_body = false;              // the filter policy of one of them does
+        std::map<std::string, bool> answers;  // of `take`, by key_of
+        std::size_t bytes = 0;                // of `answers`
+    };
+
+    /// Returns all that filters can see of a message, except its body.
+    static std::string key_of(const client::SendOptions& options) {
+        const auto sized = [](const std::string& text) {
+            return std::to_string(text.size()) + ':' + text;
+        };
+        auto key = sized(options.routing_key);
+        for (const auto& tag : options.tags) key += '#' + sized(tag);
+        for (const auto& [name, value] : options.attributes) key += sized(name) + sized(value);
+        return key;
+    }
+
+    client::Client& client_;
+    const std::string topic_;
+    Known known_;
+};
 
 struct Publish final : Putting {
     bool is_sns = false;
     bool needs_dedup_id = false;  // as far as `pace` could find out
     /// Whether a message gets an envelope without --sns if a subscription wants one. Set by `pace`.
     Result<bool> may_wrap = false;
-    client::Client* connected = nullptr;  // set by `pace`
+    std::unique_ptr<EnvelopeRoutes> routes;  // set by `pace`
 
     Publish()
         : Putting("publish", "Publish messages to a topic and print their ids",
@@ -65,7 +147,7 @@ struct Publish final : Putting {
 
     Outbox::Pace pace(Context&, client::Client& client) override {
         const client::SkippingFaults skipping(client);
-        connected = &client;
+        routes = std::make_unique<EnvelopeRoutes>(client, target);
         if (!is_sns) may_wrap = may_need_envelopes(client);
         if (is_sns && broker::is_fifo_name(target) && common.dedup_id.empty())
             if (const auto topic = client.topics().find(target))  // The broker checks it, too.
@@ -98,31 +180,14 @@ struct Publish final : Putting {
         const auto is_development = client.admin().is_development();
         if (!is_development) return false_unless_outage(is_development.error());
         if (!*is_development) return false;
-        if (!is_stream()) return true;
-        return has_envelopes(client, client.topics().subscriptions(target));
-    }
-
-    Result<bool> has_envelopes(client::Client& client,
-                               const Result<std::vector<client::SubscriptionName>>& listed) const {
-        if (!listed) return false_unless_outage(listed.error());
-        return std::ranges::any_of(
-            *listed, [&](const auto& one) { return delivers_envelopes(client, target, one); });
-    }
-
-    /// The key may lack the right to inspect the topic, and the publish reports other refusals.
-    static Result<bool> false_unless_outage(const Error& error) {
-        if (client::may_pass(error)) return tl::unexpected(error);
-        return false;
+        return routes->exist();
     }
 
     Result<client::Call> call_for(std::span<const std::string> bodies,
                                   const client::SendOptions& options) const {
         if (is_sns) return notifying(bodies, options);
         if (!may_wrap) return tl::unexpected(may_wrap.error());
-        if (!*may_wrap) return client::publishing(target, bodies, options);
-        const client::SkippingFaults skipping(*connected);
-        const auto reached = connected->topics().matching(target, options, bodies.front());
-        if (!CMQ_TRY(has_envelopes(*connected, reached)))
+        if (!*may_wrap || !CMQ_TRY(routes->take(bodies.front(), options)))
             return client::publishing(target, bodies, options);
         auto call = notifying(bodies, options);
         if (call)
