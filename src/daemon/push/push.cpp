@@ -21,6 +21,10 @@ constexpr std::chrono::seconds breath{1};  // after a request that the engine re
 /// messages are delivered twice if the node fails.
 constexpr std::chrono::seconds unsettled_max{1};
 
+/// One of several lanes may keep messages waiting for this long, although other lanes may be idle.
+constexpr std::chrono::milliseconds fast_batch{10};
+constexpr auto receive_max = static_cast<std::size_t>(broker::batch.most);
+
 /// With this as its failed handle, a Settle records only the failure of the subscription.
 constexpr std::uint64_t handle_of_no_message = UINT64_MAX;
 
@@ -135,7 +139,7 @@ void Push::hold(const LanePointer& lane, const Error& cause) {
 void Push::receive(const LanePointer& lane) {
     const auto& target = lane->target;
     engine::Poll poll{target.space, target.queue, patience};
-    poll.count = static_cast<std::uint32_t>(target.parallel == 1 ? broker::batch.most : 1);
+    poll.count = static_cast<std::uint32_t>(target.parallel == 1 ? receive_max : lane->wanted);
     lane->parked = ports_.submit(std::move(poll), [this, lane](broker::Answer answer) {
         ports_.run([this, lane, answer = std::move(answer)]() mutable {
             received(lane, std::move(answer));
@@ -154,7 +158,7 @@ void Push::received(const LanePointer& lane, broker::Answer answer) {
     for (std::size_t at = 0; at < messages.size(); ++at)
         lane->parcels.push_back({messages[at], std::move(answer.bodies[at])});
     lane->next = 0;
-    lane->settled = ports_.wall();
+    lane->settled = lane->received = ports_.wall();
     lane->singly = lane->target.protocol != broker::Protocol::stream;
     send_next(lane);
 }
@@ -167,16 +171,48 @@ void Push::send_next(const LanePointer& lane) {
     lane->under_way = lane->singly ? 1 : fit_together(rest);
     auto letter = letter_for(lane->target, rest.first(lane->under_way), ports_.wall());
     if (!letter) return sent(lane, tl::unexpected(letter.error()));
+    ++lane->requests;
+    if (lane->target.parallel > 1) watch(lane);
     ports_.send(
         *std::move(letter), [lane] { return lane->stage == Stage::works; },
         [this, lane](const Result<net::HttpClient::Response>& response) { sent(lane, response); });
 }
 
-/// Returns messages that were not tried, as if they had not been received.
+/// Checks that the lane's batch advances, so that a slow request holds up no other message.
+void Push::watch(const LanePointer& lane) {
+    if (lane->parcels.size() <= 1 || std::exchange(lane->is_watched, true)) return;
+    ports_.run_after(fast_batch, [this, lane, requests = lane->requests] {
+        lane->is_watched = false;
+        if (lane->stage == Stage::over || lane->under_way == 0 || lane->parcels.empty()) return;
+        lane->requests == requests ? release_others(*lane) : watch(lane);
+    });
+}
+
+/// Settles all messages of the batch but the one under way; other lanes get the untried ones.
+void Push::release_others(Lane& lane) {
+    for (; lane.parcels.size() > lane.next + lane.under_way; lane.parcels.pop_back())
+        lane.outcome.untried.push_back(lane.parcels.back().message.handle.value);
+    lane.outcome.queue = lane.target.queue;
+    // A failure needs no handling: `settle` repeats these handles, and stale ones have no effect.
+    ports_.submit(engine::request_of({lane.target.space, lane.outcome}, {}), [](const auto&) {});
+}
+
+/// Doubles the receive after a full batch that was fast, and halves it after one that was slow or
+/// not delivered. A fast batch that was not full shows only that few messages were ready.
+void Push::resize_receive(Lane& lane) const {
+    const bool is_fast = ports_.wall() - lane.received < fast_batch;
+    if (!is_fast || lane.outcome.failed != 0 || !lane.outcome.untried.empty())
+        lane.wanted = std::max<std::size_t>(lane.wanted / 2, 1);
+    else if (lane.parcels.size() == lane.wanted)
+        lane.wanted = std::min(2 * lane.wanted, receive_max);
+}
+
+/// Ends a batch. Returns messages that were not tried, as if they had not been received.
 void Push::give_back(const LanePointer& lane) {
     auto& parcels = lane->parcels;
     for (; lane->next < parcels.size(); ++lane->next)
         lane->outcome.untried.push_back(parcels[lane->next].message.handle.value);
+    resize_receive(*lane);
     parcels.clear();
     go_on(lane);
 }

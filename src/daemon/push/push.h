@@ -9,6 +9,9 @@
 // (push/retrying.h), so the next leader continues where this one stopped. A message whose outcome
 // was not settled when the leader failed is delivered twice; none is lost.
 //
+// A subscription has one such lane for each push that may run in parallel. A sole lane receives 16
+// messages at once. Each of several receives more than one only while the endpoint is fast.
+//
 // Everything runs on one thread, that of Ports::run.
 #pragma once
 
@@ -72,6 +75,10 @@ private:
         broker::Settle outcome;       // of those before it, until the log has it
         std::string failure, reason;  // of the one that failed, as in `outcome`
         Stamp settled;                // when messages were last settled or received
+        Stamp received;               // when `parcels` were received
+        std::size_t wanted = 1;       // messages that the next receive asks for
+        std::uint64_t requests = 0;   // made so far
+        bool is_watched = false;      // the timer of `watch` is set
         std::optional<engine::Ticket> parked;
     };
     using LanePointer = std::shared_ptr<Lane>;
@@ -88,7 +95,10 @@ private:
     void receive(const LanePointer& lane);
     void received(const LanePointer& lane, broker::Answer answer);
     void send_next(const LanePointer& lane);
+    void watch(const LanePointer& lane);
+    void release_others(Lane& lane);
     void give_back(const LanePointer& lane);
+    void resize_receive(Lane& lane) const;
     void sent(const LanePointer& lane, const Result<net::HttpClient::Response>& response);
     void fail(Lane& lane, Verdict verdict, const Result<net::HttpClient::Response>& response);
     void settle(const LanePointer& lane);

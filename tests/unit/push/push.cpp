@@ -1,8 +1,26 @@
 // Pushing to web servers.
+#include <algorithm>
+
 #include "tests/unit/push/world.h"
 
 using namespace cmq;
 using namespace cmq::push::test;
+
+namespace {
+
+void publish_numbers(World& world, int count) {
+    for (int number = 0; number < count; ++number) world.publish(std::to_string(number));
+}
+
+/// Lets all lanes of a subscription grow their receives to the limit, and forgets those pushes.
+void warm_up(World& world) {
+    publish_numbers(world, 400);
+    world.live(1s);
+    REQUIRE(world.attempts.size() == 400);
+    world.attempts.clear();
+}
+
+}  // namespace
 
 TEST_SUITE("unit/push") {
     SCENARIO("messages are pushed in order, and an idle subscription costs no entries") {
@@ -102,6 +120,84 @@ TEST_SUITE("unit/push") {
         world.live(500ms);
         CHECK(world.pushed() == Bodies{"1", "2", "3", "4"});
         CHECK(world.show().queue.delayed == 1);
+    }
+
+    SCENARIO("parallel pushes to a fast server need at most twice the entries of ordered ones") {
+        const auto entries = [](std::int64_t parallel, int burst) {
+            World world;
+            world.subscribe(Retry::exponential_decay, parallel);
+            const auto before = world.index;
+            for (int sent = burst; sent <= 1'000; sent += burst) {
+                publish_numbers(world, burst);
+                world.live(milliseconds{sent});
+            }
+            CHECK(world.show().delivered == 1'000);
+            CHECK(world.attempts.size() == 1'000);
+            return world.index - before - 1'000;
+        };
+        for (const int burst : {10, 1'000})
+            for (const int parallel : {2, 8})
+                CHECK(entries(parallel, burst) <= 2 * entries(1, burst));
+    }
+
+    SCENARIO("a slow server gets its requests side by side") {
+        World world;
+        world.latency = 100ms;
+        world.subscribe(Retry::exponential_decay, 4);
+        publish_numbers(world, 12);
+        world.live(1s);
+        REQUIRE(world.attempts.size() == 12);
+        for (int number = 0; number < 12; ++number)
+            CHECK(world.attempts[number].at == 100ms * (number / 4));
+    }
+
+    SCENARIO("a fast server that turns slow gets its requests side by side, and each only once") {
+        World world;
+        world.subscribe(Retry::exponential_decay, 4);
+        warm_up(world);
+        world.latency = 10s;
+        publish_numbers(world, 40);
+        world.live(1'100ms);
+        CHECK(world.attempts.size() == 4);
+        CHECK(world.show().queue.in_flight == 4);
+        world.live(102s);
+        CHECK(world.attempts.size() == 40);
+        CHECK(world.show().delivered == 440);
+
+        publish_numbers(world, 4);  // The receives have shrunk to one message.
+        world.live(102s);
+        CHECK(world.attempts.size() == 44);
+    }
+
+    SCENARIO("a request that hangs within a batch holds up no other message") {
+        World world;
+        world.subscribe(Retry::exponential_decay, 2);
+        warm_up(world);
+        world.endpoint = [&](const push::Letter& letter) {
+            world.latency = letter.request.body == "5" ? 10s : 0s;
+            return taken;
+        };
+        publish_numbers(world, 16);
+        world.live(1'100ms);
+        CHECK(world.show().delivered == 415);
+        world.live(12s);
+        CHECK(world.show().delivered == 416);
+        CHECK(world.attempts.size() == 16);
+    }
+
+    SCENARIO("a message that a parallel push received but did not try keeps all its attempts") {
+        for (const auto latency : {0ms, 100ms}) {
+            World world;
+            world.subscribe(Retry::backoff, 4);
+            warm_up(world);
+            world.latency = latency;
+            world.endpoint = [](const auto&) { return status(503); };
+            publish_numbers(world, 20);
+            world.live(1h);
+            for (int number = 0; number < 20; ++number)
+                CHECK(std::ranges::count(world.pushed(), std::to_string(number)) == 4);
+            CHECK(world.show().dropped == 20);
+        }
     }
 
     SCENARIO("the next leader goes on where the last one stopped") {

@@ -48,9 +48,11 @@ struct World : broker::test::Broker {
                        net::HttpClient::Answered answered) {
                     REQUIRE(is_wanted());
                     attempts.push_back({now - began, letter.request.body});
-                    tasks.push_back([answered = std::move(answered), answer = endpoint(letter)] {
+                    auto task = [answered = std::move(answered), answer = endpoint(letter)] {
                         answered(answer);
-                    });
+                    };
+                    if (latency == 0ms) return tasks.push_back(std::move(task));
+                    timers.emplace(now + latency, std::move(task));
                 },
                 [this](std::function<void()> task) { tasks.push_back(std::move(task)); },
                 [this](milliseconds pause, std::function<void()> task) {
@@ -148,6 +150,7 @@ struct World : broker::test::Broker {
     }
 
     std::function<Answer(const push::Letter&)> endpoint = [](const auto&) { return taken; };
+    milliseconds latency{0};  // of the endpoint's answers
     std::vector<Attempt> attempts;
     std::map<std::uint64_t, std::string> bodies;  // by the entry that they lie in
     std::deque<std::function<void()>> tasks;
