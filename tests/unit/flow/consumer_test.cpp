@@ -499,15 +499,21 @@ void run_drain_among_others(std::uint64_t seed) {
         check(state, to);
     };
 
+    const bool loses_answer = draw.one_in(3);
+    if (loses_answer) it.time.after(draw.up_to(8s), [&it] { it.broker.loses_next_delete = true; });
+
     const auto error = it.run();
     INFO(it.errors.str(), it.broker.history());
     const std::set<std::string> taken(it.taken().begin(), it.taken().end());
     CHECK(taken.size() == it.taken().size());
     const auto newer = std::ranges::count(taken, "n", group_of);
     CHECK(std::cmp_less_equal(newer, kind == 0 ? 0 : ready));
+    if (error == Code::partial && loses_answer && it.has_said("answers were lost")) return;
     if (error == Code::partial) {
         // In a plain queue, a rewind puts older messages behind a newer one that was sent back.
-        CHECK((kind == 0 ? it.broker.view().generation > 0U : std::cmp_equal(newer, ready)));
+        // In a FIFO queue, it puts them behind one that must not start again.
+        const bool was_rewound = it.broker.view().generation > 0U;
+        CHECK(((kind != 2 && was_rewound) || (kind != 0 && std::cmp_equal(newer, ready))));
         return;
     }
     // A FIFO group that waits for another worker's message has nothing that can be received.
@@ -816,13 +822,61 @@ TEST_SUITE("unit/flow") {
         CHECK(it.broker.round_trips == 25);  // with the queue's description and 4 first receives
     }
 
-    SCENARIO("a drain does not end short if the answer to any delete is lost") {
-        simulation::for_seeds(60, [](std::uint64_t seed) {
+    SCENARIO("a single slot takes one request for each job, and no job beyond its limit") {
+        ConsumerRun it({20});
+        it.execute(1, 1s);
+        std::uint32_t jobs = 20;
+        WHEN("it drains") { it.options.end = End::when_drained(0); }
+        WHEN("it drains with time to spare") {
+            it.options.end = End::when_drained(0);
+            it.set_timeout(1min);
+        }
+        WHEN("it counts") { it.options.end = End::after(jobs = 7, {}); }
+        CHECK(!it.run());
+        CHECK(it.started == numbered_bodies(jobs));
+        CHECK(it.broker.received_with_deletes == jobs - 1);
+        CHECK(it.broker.empty_receives_with_deletes == 0);
+        CHECK(it.broker.view().ready == 20 - jobs);
+    }
+
+    SCENARIO("a FIFO queue is printed in long batches, and in order even if an answer is lost") {
+        simulation::for_seeds(12, [](std::uint64_t seed) {
+            INFO("SEED=", seed);
+            ConsumerRun it(
+                {.messages = 700, .fifo = true, .groups = 1 + static_cast<std::uint32_t>(seed % 3)},
+                seed);
+            it.options.end = seed % 4 < 2 ? End::when_drained(0) : End::after(700, {});
+            const bool loses_answer = seed % 2 == 0;
+            if (loses_answer)
+                it.time.after(it.time.up_to(30ms), [&] { it.broker.loses_next_delete = true; });
+            CHECK(!it.run());
+            CHECK(sorted(it.output.lines) == sorted(it.broker.stored));
+            CHECK(it.broker.deleted == it.output.lines);
+            // Batches of 16 need 44. Expired leases come back one at a time for each group.
+            CHECK(it.broker.round_trips < (loses_answer ? 128 + 44 : 10));
+        });
+    }
+
+    SCENARIO("in format 20, a long receive is a request of its own") {
+        ConsumerRun it({.messages = 700, .fifo = true, .groups = 1});
+        it.broker.format = broker::format_20;
+        it.options.end = End::when_drained(0);
+        CHECK(!it.run());
+        CHECK(it.broker.deleted == it.broker.stored);
+        CHECK(it.broker.received_with_deletes == 0);
+        CHECK(it.broker.round_trips < 20);
+    }
+
+    SCENARIO("a drain or a count does not end short if the answer to any delete is lost") {
+        simulation::for_seeds(120, [](std::uint64_t seed) {
             INFO("SEED=", seed);
             VirtualTime draw(~seed);
             ConsumerRun it({2 + draw.below(12), draw.one_in(2), 30, 1 + draw.below(4)}, seed);
             it.options.end = End::when_drained(0);
-            it.execute(2 + draw.below(3), [&](const auto&) { return Job{draw.up_to(2s)}; });
+            if (draw.one_in(3))
+                it.options.end = End::after(it.broker.stored.size(),
+                                            draw.one_in(2) ? std::optional(2s) : std::nullopt);
+            it.execute(1 + draw.below(4), [&](const auto&) { return Job{draw.up_to(2s)}; });
             it.time.after(draw.up_to(2s), [&] { it.broker.loses_next_delete = true; });
             CHECK(!it.run());
             INFO(it.errors.str(), it.broker.history());
@@ -835,7 +889,11 @@ TEST_SUITE("unit/flow") {
         ConsumerRun it({5});
         it.options.end = End::when_drained(0);
         it.execute(2, 1s);
-        WHEN("it would change the order of the jobs") { it.options.parallel = 1; }
+        WHEN("it would change the order of the output") {
+            it.options.program = {};
+            it.options.parallel = 1;
+            it.broker.set({.max_in_flight = 2});  // Nothing is received ahead.
+        }
         WHEN("it would use an attempt") {
             it.broker.set({.max_receives = 1, .dead_letters = "dead"});
         }
@@ -854,7 +912,7 @@ TEST_SUITE("unit/flow") {
     }
 
     SCENARIO("a drain outlives a failover") {
-        ConsumerRun it({.messages = 20, .lease = 30});
+        ConsumerRun it({.messages = 20, .lease = 61});  // Deletes receive nothing.
         it.options.end = End::when_drained(0);
         it.execute(1, 1s);
         WHEN("the answer to a delete is lost") {

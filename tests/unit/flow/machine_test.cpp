@@ -289,6 +289,55 @@ TEST_SUITE("unit/flow") {
         }
     }
 
+    SCENARIO("a FIFO queue gets long receives if the output keeps up and the limits allow it") {
+        struct Row {
+            const char* name;
+            std::size_t count, bytes;
+            std::chrono::milliseconds printing;
+            End end;
+            int max_in_flight;
+            const char* next;
+        };
+        for (const auto& row :
+             {Row{"follow", 16, 8'000, 0ms, End::never(), 0, "delete 1..16 +128"},
+              Row{"drain", 16, 1, 0ms, End::when_drained(999), 0, "delete 1..16 +128"},
+              Row{"count", 16, 1, 0ms, End::after(99, {}), 0, "delete 1..16 +83"},
+              Row{"short", 15, 1, 0ms, End::never(), 0, "delete 1..15 +16"},
+              Row{"large", 16, 8'200, 0ms, End::never(), 0, "delete 1..16 +16"},
+              Row{"slow", 16, 1, 250ms, End::never(), 0, "delete 1..16 +16"},
+              Row{"limit", 16, 1, 0ms, End::never(), 999, "delete 1..16 +16"}}) {
+            CAPTURE(row.name);
+            auto queue = plain_queue();
+            queue.attributes.fifo = true;
+            queue.attributes.max_in_flight = row.max_in_flight;
+            Script it({.end = row.end}, queue);
+            CHECK(it.pass() == "receive 16");
+            it.deliver(row.count, row.bytes);
+            it.pass(row.printing);
+            CHECK(it.print(row.count, it.oldest<Start>().keys) == row.next);
+        }
+    }
+
+    SCENARIO("what a stalled reader leaves of a long FIFO batch goes back") {
+        auto queue = plain_queue();
+        queue.attributes.fifo = true;
+        queue.attributes.results = true;  // Deletes receive nothing.
+        Script it({.end = End::when_drained(999), .is_paced = true}, queue);
+        it.pass();
+        it.deliver(16);
+        while (it.pending<Start>() > 0) {
+            const auto keys = it.oldest<Start>().keys;
+            it.print(keys.size(), keys);
+            it.deleted();
+        }
+        CHECK(it.oldest<Receive>().count == 128);
+        CHECK(it.deliver(128) == "start 17..18");
+        it.print(2);
+        CHECK(it.pass(999ms).empty());
+        it.pass(1ms);
+        CHECK(it.pending<Release>() == 126);
+    }
+
     SCENARIO("what came ahead goes back when the output slows, and so do the answers behind it") {
         Script it({.end = End::never()});
         it.pass();
@@ -398,8 +447,9 @@ TEST_SUITE("unit/flow") {
     SCENARIO("a drain deletes a job that returns before its first delete is refused") {
         auto rules = worker(End::when_drained(3));
         rules.slots = 2;
-        rules.timeout = 1h;  // Deletes receive nothing.
-        Script it(rules);
+        auto queue = plain_queue();
+        queue.attributes.results = true;  // Deletes receive nothing.
+        Script it(rules, queue);
         it.pass();
         it.deliver(1);
         CHECK(it.end_job(true) == "delete 1");

@@ -23,6 +23,14 @@ std::string where_the_rest_is(const client::QueueDetails& queue) {
            "be delivered again)";
 }
 
+/// Returns whether a drain holds a message that it has started, and that a rewind has brought back.
+bool holds_rewound(const State& state) {
+    return std::ranges::any_of(state.table.all(), [](const auto& one) {
+        const auto& held = one.second;
+        return held.phase == Phase::returned && held.message->attempt.rewound_receives > 0;
+    });
+}
+
 /// Returns why the consumer has stopped. Its count includes the jobs that ended after the deadline.
 Status cause_of_stop(const State& state) {
     if (!state.ending.is_out_of_time) return state.ending.status;
@@ -204,6 +212,11 @@ void check_shortfall(State& state, const Result<QueueStatus>& status) {
                     fail(taken(state) == 0 ? Code::unknown_outcome : Code::partial,
                          "answers were lost; up to " + counted(lost, "message") +
                              " in them will be delivered again after the visibility timeout"));
+    if (queue && queue->attributes.fifo && queue->ready > 0 && holds_rewound(state))
+        return stop(state,
+                    fail(Code::partial,
+                         "a rewind has put messages that this drain has already had in front "
+                         "of others in their FIFO groups, so those are left"));
     if (lost > 0 || !queue || taken(state) >= state.rules.end.count) return;
     const auto shortfall = counted(taken(state), "message") + " arrived instead of " +
                            std::to_string(state.rules.end.count) + "; " + where_the_rest_is(*queue);
