@@ -2,6 +2,7 @@
 
 import json
 import os
+import subprocess
 import time
 from urllib.parse import urlencode
 
@@ -192,3 +193,44 @@ def test_a_broker_in_the_previous_format_gets_a_request_for_each_line(cmq):
         cmq("queue", "create", "q", "--fifo")
         assert cost(broker, lambda: stream(cmq, with_ids(20), "send", "q", "--ndjson"))[0] == 20
         assert bodies(cmq, "q") == [str(at) for at in range(20)]
+
+
+def test_a_rate_limit_keeps_the_order(file_broker, api):
+    cmq, team = file_broker.cmq, api.new_team("limited", messagesPerSecond=50)
+    key = {"CMQ_SECRET_ID": team.id, "CMQ_SECRET_KEY": team.secret, "CMQ_SECRET_KEY_FILE": None}
+    cmq("queue", "create", "q", "--fifo", variables=key)
+    stream(cmq, with_ids(100), "send", "q", "--ndjson", variables=key)
+    assert cmq("receive", "q", "--drain", variables=key).split() == [str(at) for at in range(100)]
+
+
+def test_jobs_with_their_own_options_share_requests(file_broker):
+    cmq, printed = file_broker.cmq, []
+    cmq("queue", "create", "jobs", "--results", "on")
+    worker = cmq.start("receive", "jobs", "--follow", "--parallel", 4, "--", "cat", stdout=subprocess.DEVNULL)
+    lines = [{"body": str(at), "attributes": {"n": str(at)}} for at in range(80)]
+    requests, _ = cost(file_broker, lambda: printed.append(stream(cmq, lines, "send", "jobs", "--ndjson", "--results")))
+    assert requests < 0.25 * len(lines)
+    assert printed[0].stdout.split() == [line["body"] for line in lines]
+    worker.kill()
+
+
+def test_a_link_does_not_keep_a_rolled_back_id(file_broker):
+    cmq = file_broker.cmq
+    cmq("queue", "create", "undone")
+    first = stream(cmq, with_ids(5), "send", "undone", "--ndjson", "--transaction").stdout.split()
+    cmq("transaction", "rollback", "undone", *first)
+    second = stream(cmq, with_ids(5), "send", "undone", "--ndjson", "--transaction").stdout.split()
+    assert len({*first, *second}) == 10
+
+
+def test_a_drain_into_a_fifo_queue_of_another_broker_shares_requests(file_broker, cmq, broker):
+    here = file_broker.cmq
+    here("queue", "create", "moved")
+    cmq("queue", "create", "moved", "--fifo")
+    here("context", "add", "far", "--endpoint", broker.url("https"), "--ca-file", broker.ports["ca_file"],
+         "--secret-id", broker.key[0], "--secret-key-file", broker.ports["secret_key_file"])
+    lines = [line | {"priority": 0} for line in with_attributes()]
+    stream(here, lines, "send", "moved", "--ndjson")
+    assert cost(broker, lambda: here("queue", "drain", "moved", "--to-context", "far"))[0] < 0.25 * COUNT
+    assert content(exported(cmq, "moved")) == content(lines)
+    assert exported(here, "moved") == []

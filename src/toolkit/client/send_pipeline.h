@@ -20,14 +20,13 @@ public:
     /// Lets `call`, unless it is large, share a request with the calls around it. Needs format 21.
     /// The request goes out when it is full, or when `next` needs its answer.
     void gather(const Call& call, std::size_t messages);
+    void send_gathered();
     /// Returns how many of the latest calls have not gone out yet.
     std::size_t gathered() const { return batch_.parameters.size(); }
     /// Returns the outcome of the oldest call; see Pipeline::next.
     Result<Stored> next(const std::function<bool()>& gives_up);
 
 private:
-    void send_gathered();
-
     std::unique_ptr<Pipeline> pipeline_;
     Call batch_;
     std::size_t messages_ = 0, bytes_ = 0;  // in `batch_`

@@ -145,8 +145,12 @@ void send_groups_at_random(std::uint64_t seed, bool chains, std::optional<Pace> 
     it.chains = chains;
     auto& time = it.time;
     const auto pace = given.value_or(time.one_in(2) ? Pace::by_group : Pace::ahead);
-    it.options_of = [pace](const std::string& body) {
-        return pace != Pace::ahead && body[0] == 'a' ? client::SendOptions{} : in_its_group(body);
+    if (time.one_in(4)) it.broker.format = broker::format_20;
+    it.options_of = [pace, has_ids = time.one_in(2)](const std::string& body) {
+        auto options =
+            pace != Pace::ahead && body[0] == 'a' ? client::SendOptions{} : in_its_group(body);
+        if (has_ids && body.back() < '7') options.dedup_id = body;
+        return options;
     };
     auto bodies = bodies_in_random_groups(time);
     auto valid = bodies;
@@ -174,7 +178,7 @@ void send_groups_at_random(std::uint64_t seed, bool chains, std::optional<Pace> 
     const auto& stored = it.broker.stored;
     CHECK(includes(valid, stored));  // none twice
     CHECK(begins_each_group(stored, valid));
-    if (pace == Pace::chained) {
+    if (pace == Pace::chained || pace == Pace::single) {
         CHECK(std::ranges::mismatch(stored, valid).in1 == stored.end());
         CHECK(it.errors.str().find("warning") == std::string::npos);
     }
@@ -336,6 +340,19 @@ TEST_SUITE("unit/flow") {
             200, [](std::uint64_t seed) { send_groups_at_random(seed, true, Pace::chained); });
     }
 
+    SCENARIO("one request at a time keeps the order of all groups through refusals and failovers") {
+        simulation::for_seeds(
+            200, [](std::uint64_t seed) { send_groups_at_random(seed, true, Pace::single); });
+    }
+
+    SCENARIO("messages with their own deduplication ids share requests") {
+        ChainRun it;
+        it.options_of = [](const auto& body) { return client::SendOptions{.dedup_id = body}; };
+        CHECK(it.send_all().has_value());
+        CHECK(it.broker.stored == it.bodies);
+        CHECK(it.broker.round_trips < 10);
+    }
+
     SCENARIO("a chain of mixed groups takes few round trips") {
         ChainRun it;
         it.options_of = in_own_group;
@@ -371,7 +388,8 @@ TEST_SUITE("unit/flow") {
         std::size_t round_trips = 138;  // one for each batch
         WHEN("it can") { round_trips = 4; }
         WHEN("the target does not check `follows`") { it.chains = false; }
-        WHEN("the messages have their own deduplication ids") {
+        WHEN("the messages have their own deduplication ids, and the format has no links") {
+            it.broker.format = broker::format_20;
             it.bodies.resize(round_trips);
             it.options_of = [](const auto& body) { return client::SendOptions{.dedup_id = body}; };
         }

@@ -362,10 +362,15 @@ std::string SimulatedBroker::carry_out(std::string_view action,
     if (action == "BatchDeleteMessage") return remove(parameters);
     if (action == "ChangeMessageVisibility") return change_visibility(parameters);
     CMQ_CHECK(action.ends_with("SendMessage"));
-    return throttles_send() ? std::string(throttled) : send(parameters);
+    auto outcomes = Json::array();
+    for (const auto& entry : values_of(parameters, "entry"))
+        outcomes.push_back(Json::parse(send(protocol::parse_form(entry).value())));
+    CMQ_CHECK(outcomes.empty() || format >= broker::format_21);
+    return outcomes.empty() ? send(parameters) : done({{"entryList", outcomes}});
 }
 
 std::string SimulatedBroker::send(const auth::Parameters& parameters) {
+    if (throttles_send()) return std::string(throttled);
     const auto bodies = values_of(parameters, "msgBody");
     const auto dedup_id = value_of(parameters, "dedupId"), group = value_of(parameters, "msgGroup");
     broker::Send command{"q",
@@ -378,6 +383,8 @@ std::string SimulatedBroker::send(const auth::Parameters& parameters) {
     command.follows = {follows.begin(), follows.end()};
     const auto other_group = values_of(parameters, "followsGroup");
     if (!other_group.empty()) command.follows_group = other_group.front();
+    const auto link_id = value_of(parameters, "linkId");
+    command.link_id = link_id;
     const auto outcome = state_.apply(command);
     if (!outcome) {
         if (outcome.error().field == broker::follows_field) return std::string(out_of_turn);

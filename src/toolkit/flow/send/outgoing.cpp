@@ -113,6 +113,7 @@ Status Outbox::send_waiting() {
 
 /// Returns the first error.
 Status Outbox::settle_all() {
+    if (pipeline_) pipeline_->send_gathered();
     Status first;
     while (!under_way_.empty())
         if (auto settled = settle_oldest(); !settled && first) first = std::move(settled);
