@@ -293,7 +293,7 @@ Status Send::send_named(Context& context, client::Client& client, ResultCollecto
     pace(context, client);  // for its warnings
     say_reading(context);
     using enum BatchSender::Start;
-    BatchSender sender(results, reruns && earlier.jobs == 0 ? afresh : resume);
+    BatchSender sender(results, reruns && earlier.jobs == 0 ? afresh : resume, earlier.jobs);
     const NamedBatch batch{context, client, results, sender};
     auto read = read_jobs(batch);
     if (read && resumes && earlier.jobs > 0)

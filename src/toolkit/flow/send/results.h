@@ -20,6 +20,7 @@
 #include "cli/interrupt.h"
 #include "cli/progress.h"
 #include "client/client.h"
+#include "client/send_pipeline.h"
 #include "flow/environment.h"
 #include "flow/output_monitor.h"
 #include "flow/send/job_matcher.h"
@@ -162,9 +163,12 @@ public:
     enum class Start : std::uint8_t { resume, afresh };
 
     /// If `results` follow a matcher, new jobs are numbered behind those of the ticket.
-    explicit BatchSender(ResultCollector& results, Start start = Start::resume)
+    /// `earlier` is the number of jobs that the ticket has already.
+    explicit BatchSender(ResultCollector& results, Start start = Start::resume,
+                         std::uint64_t earlier = 0)
         : results_(results),
           start_(start),
+          earlier_(earlier),
           jobs_(results.matcher_ ? results.matcher_->stored_jobs() : 0) {}
 
     Status add(OutgoingMessage job);
@@ -178,16 +182,21 @@ public:
     std::uint64_t sent() const { return results_.sent_; }  // includes jobs the broker already had
 
 private:
+    bool send_mixed(std::span<const OutgoingMessage> jobs);
+    Status send_alike(std::span<const OutgoingMessage> jobs);
     Status send(std::span<const OutgoingMessage> jobs);
     Status restart_once();
     void note_stored(std::uint64_t lines);
 
     ResultCollector& results_;
     Start start_;
+    std::uint64_t earlier_;
     std::uint64_t jobs_;       // that the ticket has before the waiting ones
     std::uint64_t lines_ = 0;  // that were added or skipped
     std::vector<OutgoingMessage> waiting_{};
     std::size_t waiting_bytes_ = 0;
+    std::optional<bool> may_mix_{};  // nothing: the broker's format is not known yet
+    std::optional<client::SendPipeline> pipeline_{};
 };
 
 }  // namespace cmq::cmd
