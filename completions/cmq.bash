@@ -244,6 +244,7 @@ _cmq() {
         'chaos')
             case "$before" in
                 --fail-next) COMPREPLY=(); return;;
+                --fail-entries) COMPREPLY=(); return;;
                 --delay-next) COMPREPLY=(); return;;
                 --lose-next) COMPREPLY=(); return;;
                 --repeat-next) COMPREPLY=(); return;;
@@ -259,7 +260,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--fail-next --delay-next --lose-next --repeat-next --action --code --by --clear --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--fail-next --fail-entries --delay-next --lose-next --repeat-next --action --code --by --clear --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             fi;;
         'queue create'|'queue add')
             case "$before" in
@@ -971,6 +972,7 @@ _cmq() {
                 --exactly) COMPREPLY=(); return;;
                 --match) COMPREPLY=(); return;;
                 --order-by) COMPREPLY=(); return;;
+                --order-per) COMPREPLY=(); return;;
                 --unique-by) COMPREPLY=(); return;;
                 --within) COMPREPLY=(); return;;
                 --advance) COMPREPLY=(); return;;
@@ -992,7 +994,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--topic --tag --binding-key --count --exactly --match --order-by --unique-by --no-extra --none --within --advance --settle --strict --ends-empty --ignore --quiet-period --lease-grace --consume --fail-on-warning --no-fail-on-warning --file --var --ready-file --junit --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--topic --tag --binding-key --count --exactly --match --order-by --order-per --unique-by --no-extra --none --within --advance --settle --strict --ends-empty --ignore --quiet-period --lease-grace --consume --fail-on-warning --no-fail-on-warning --file --var --ready-file --junit --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
