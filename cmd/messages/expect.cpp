@@ -311,19 +311,8 @@ struct Expect final : Command {
             "dead_letter_reason or dead_letter_attempts selects the history of a dead letter.");
     }
 
-    void describe(Arguments& arguments) override {
-        describe_purpose(arguments);
-        arguments.optional("queue", given.queue, "queue name").offers(Offer::queue);
-        arguments.words_behind("program", program, "program to run, and its arguments");
-        arguments.option("--topic", given.topic, "watch this topic instead of a queue");
-        describe_filter(arguments, given.tags, given.bindings);
-        arguments.option("--count", given.count, "minimum number of messages (default: 1)");
-        arguments.option("--exactly", given.exactly,
-                         "exact number of matching messages; other messages may arrive, too");
-        arguments
-            .option("--match", conditions,
-                    "count only matching messages; repeat to require several conditions")
-            .placeholder("CONDITION");
+    /// Describes the options that compare messages with each other.
+    void describe_comparisons(Arguments& arguments) {
         arguments
             .option("--order-by", given.order_by,
                     "require messages to arrive in the order of this value")
@@ -341,6 +330,22 @@ struct Expect final : Command {
                 "require this value to be different in every message; `body` compares whole bodies")
             .placeholder("/POINTER")
             .assign = [this](const std::string& text) { return take_unique(given, text); };
+    }
+
+    void describe(Arguments& arguments) override {
+        describe_purpose(arguments);
+        arguments.optional("queue", given.queue, "queue name").offers(Offer::queue);
+        arguments.words_behind("program", program, "program to run, and its arguments");
+        arguments.option("--topic", given.topic, "watch this topic instead of a queue");
+        describe_filter(arguments, given.tags, given.bindings);
+        arguments.option("--count", given.count, "minimum number of messages (default: 1)");
+        arguments.option("--exactly", given.exactly,
+                         "exact number of matching messages; other messages may arrive, too");
+        arguments
+            .option("--match", conditions,
+                    "count only matching messages; repeat to require several conditions")
+            .placeholder("CONDITION");
+        describe_comparisons(arguments);
         arguments.flag("--no-extra", given.no_extra,
                        "require exactly --count matching messages and no others");
         arguments.flag("--none", given.is_none,

@@ -621,11 +621,12 @@ Result<std::vector<Result<Stored>>> decode_entries(std::string_view answer, std:
     std::vector<Result<Stored>> outcomes;
     for (const auto& entry : list->GetArray()) {
         const auto code = static_cast<int>(CMQ_TRY(of_change(number(entry, "code"))));
-        if (code == 0)
+        if (code == 0) {
             outcomes.push_back(of_change(stored_of(entry)));
-        else
-            outcomes.emplace_back(
-                tl::unexpected(error_of(code, CMQ_TRY(of_change(free_text(entry, "message"))))));
+            continue;
+        }
+        const auto message = CMQ_TRY(of_change(free_text(entry, "message")));
+        outcomes.emplace_back(tl::unexpected(error_of(code, message)));
     }
     return outcomes;
 }

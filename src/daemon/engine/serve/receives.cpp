@@ -307,8 +307,7 @@ Continuation Receives::give_what_fits(Waiter&& waiter) {
         if (!others.empty())
             follow_ups.push_back({poll.space, broker::Unreceive{poll.queue, others}});
         for (const auto& delivery : deliveries_in(answer))
-            if (delivery.next_visible > asked_until &&
-                group_.formats.in_force() >= broker::successor_format)
+            if (delivery.next_visible > asked_until)
                 follow_ups.push_back(end_of_lease(poll, delivery.handle));
         if (follow_ups.empty() || group_.disk.stops_log() || !consensus_.leads())
             return give(waiter, std::move(answer));
