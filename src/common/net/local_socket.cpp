@@ -33,7 +33,7 @@ bool call_at(int (*call)(int, const sockaddr*, socklen_t), const Descriptor& soc
     return call(socket.get(), reinterpret_cast<const sockaddr*>(&address), size) == 0;
 }
 
-std::optional<ucred> peer_of(int socket) {
+std::optional<ucred> credentials_of_peer(int socket) {
     ucred peer{};
     socklen_t size = sizeof peer;
     if (::getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return {};
@@ -43,14 +43,14 @@ std::optional<ucred> peer_of(int socket) {
 /// Returns whether the system names the caller as the peer of every socket, as gVisor does.
 bool reports_caller_as_peer() {
     const Descriptor unconnected(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    const auto peer = peer_of(unconnected.get());
+    const auto peer = credentials_of_peer(unconnected.get());
     return !peer || peer->pid == ::getpid();
 }
 
 }  // namespace
 
 bool has_own_peer(int socket) {
-    const auto peer = peer_of(socket);
+    const auto peer = credentials_of_peer(socket);
     if (!peer || peer->uid != ::geteuid() || is_unmapped_user(peer->uid)) return false;
     return peer->pid != ::getpid() || !reports_caller_as_peer();
 }
