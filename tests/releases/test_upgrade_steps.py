@@ -32,8 +32,10 @@ COMPLETED = {
     "cmq key list": "cmq key list",
     "cmq key enable": "cmq key enable AKIDsecond",
     "cmq key disable": "cmq key disable AKIDsecond",
+    "cmq apply --defaults": "echo 'queues: {fresh: {}}' | cmq apply --defaults -",
     "cmq apply --diff": "echo 'queues: {logged-orders: {}}' | cmq apply --diff -",
     "cmq apply --yes": f"{SEED} cmq apply --yes -",
+    "cmq audit --key NAME": "cmq audit --key AKIDsecond",
     "cmq audit --action RewindQueue": "cmq audit --action RewindQueue | grep -q logged-rewound",
     "cmq audit --action RestoreMessages":
         "cmq rewind logged-orders --to oldest; cmq audit --action RestoreMessages | grep -q logged-orders",
