@@ -272,8 +272,8 @@ struct Expect final : Command {
 
     static void describe_headings(Arguments& arguments) {
         arguments.heading("Expected messages",
-                          {"--count", "--exactly", "--match", "--none", "--no-extra", "--order-by",
-                           "--order-per", "--unique-by", "--consume"});
+                          {"--count", "--exactly", "--match", "--none", "--no-extra", "--consume"});
+        arguments.heading("Order and duplicates", {"--order-by", "--order-per", "--unique-by"});
         arguments.heading("Topics", {"--topic", "--tag", "--binding-key"});
         arguments.heading("Time", {"--within", "--settle", "--advance", "--ignore"});
         arguments.heading("Strict mode",
