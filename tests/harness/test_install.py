@@ -14,7 +14,7 @@ LIBRARIES = set("""libcpp-httplib-dev libssl-dev libsqlite3-dev libyaml-cpp-dev 
 TRY = LIBRARIES | {"pkgconf", "mold"}
 BUILD = {"g++", "ccache", "go-md2man"}
 TEST = set("doctest-dev python3 python3-jsonschema python3-boto3 curl jq openssl tzdata git strace".split())
-TEST |= {"iproute2", "parallel", "python3-pytest", "xz-utils"}
+TEST |= {"iproute2", "parallel", "python3-pytest", "python3-yaml", "xz-utils"}
 
 
 def archive(clang, gcc, boost, others):
