@@ -103,7 +103,8 @@
 //         a schedule waits for room; a damaged FIFO message counts as dropped
 //         a development broker traces a large request as one event; the question ListJobDigests
 //         a visibility timeout of 0 with any_range; a delete can carry a long receive
-//         the messages of a batch can have their own options
+//         the entries of a batch have their own options; Send::link_id, which its follower uses up
+//         a new target clears a subscription's last error
 //         an audit record keeps the name or description of its key
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
