@@ -15,7 +15,6 @@ import struct
 import time
 from unittest import mock
 from urllib.parse import urlencode
-from urllib.request import urlopen
 
 from broker import Broker
 from waiting import TIMEOUT, wait_until
@@ -49,13 +48,6 @@ def operator_of(cmq):
 def run_script(name, broker, *more, key=None, **options):
     """Returns the output of a script of this folder. It gets the address, the id and the secret, and then `more`."""
     return broker.cmq.python(f"tests/api/{name}", broker.ready().address(), *(key or broker.key), *more, **options)
-
-
-def metric(host, pattern):
-    """Returns the sum of the series that match, or None if there are none."""
-    with urlopen(f"http://{host}/metrics", timeout=TIMEOUT) as page:
-        values = re.findall(rf"^{pattern} (\S+)$", page.read().decode(), re.M)
-    return sum(map(float, values)) if values else None
 
 
 def sha256(text):

@@ -3,12 +3,12 @@
 import json
 import os
 import subprocess
-import time
 from urllib.parse import urlencode
 
 import pytest
 
-from api_clients import Key, metric
+from api_clients import Key
+from metrics import metric
 from broker import Broker
 from process import BINARY, Command
 
@@ -47,7 +47,6 @@ def stream(cmq, lines, *words, **options):
 def cost(broker, run):
     """Returns the sends or publishes, and the commits, that `run` takes."""
     def totals():
-        time.sleep(0.1)  # The broker keeps the page for so long.
         return [metric(broker.address(), name) or 0 for name in (
             r'cmq_requests_total{action="\w*(?:Send|Publish)Message",.*}', r"cmq_log_commits_total\S*")]
     before = totals()

@@ -5,10 +5,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from api_clients import metric
 from broker import Broker
+from metrics import metric
 from process import Command
-from waiting import wait_until
 
 NAMES = (f"q{number}" for number in itertools.count())
 
@@ -38,13 +37,6 @@ def left(own: Broker, queue: str) -> tuple[int, int]:
 
 
 def commits(own: Broker) -> float:
-    """Waits for a metrics page that is newer than the call."""
-    def purges() -> float:
-        return metric(own.address(), 'cmq_requests_total{action="ClearQueue".*}') or 0
-
-    before = purges()
-    own.cmq("queue", "purge", "missing", "--yes", statuses=None)
-    wait_until("a new metrics page", lambda: purges() > before)
     return metric(own.address(), "cmq_log_commits_total")
 
 

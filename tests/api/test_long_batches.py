@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from api_clients import Key, metric, operator_of
+from api_clients import Key, operator_of
 from broker import Broker
+from metrics import metric
 from process import BINARY, Command
-from waiting import wait_until
 
 
 def numbered(name: str, values: Any) -> dict[str, Any]:
@@ -56,7 +56,6 @@ def test_streams_have_long_batches(cmq: Command) -> None:
     def requests(action: str, result: str = ".*") -> float:
         return metric(broker.address(), f'cmq_requests_total{{action="{action}",result="{result}"}}') or 0
 
-    wait_until("a new metrics page", lambda: requests("BatchDeleteMessage"))
     assert requests("BatchSendMessage") + requests("SendMessage") < count / 32
     assert not requests("Batch(?:Send|Delete)Message", "error")
     assert cmq("trace", ids[count // 2], "-o", "template={event}").split() == ["send", "receive", "delete"]

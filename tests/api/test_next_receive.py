@@ -2,8 +2,8 @@
 
 import pytest
 
-from api_clients import metric, operator_of
-from waiting import wait_until
+from api_clients import operator_of
+from metrics import metric
 
 
 @pytest.fixture
@@ -38,8 +38,7 @@ def requests(api, action):
     return metric(api.host, f'cmq_requests_total{{.*action="{action}".*}}') or 0
 
 
-def commits_after(api, deletes):
-    wait_until("a new metrics page", lambda: requests(api, "BatchDeleteMessage") >= deletes)
+def commits(api):
     return metric(api.host, "cmq_log_commits_total")
 
 
@@ -65,7 +64,6 @@ def test_only_a_valid_count_receives_and_both_halves_are_counted(api, first):
     answer = delete(api, "jobs", [first] + next_of(answer, "receiptHandle"), 1)
     assert answer["code"] == 6010 and [item["receiptHandle"] for item in answer["errorList"]] == [first]
     assert next_of(answer, "msgBody") == ["d"] and counts(api) == (2, 1)
-    wait_until("a new metrics page", lambda: requests(api, "BatchDeleteMessage") >= 4)
     assert (requests(api, "BatchDeleteMessage"), requests(api, "BatchReceiveMessage")) == (4, 2)
 
 
@@ -99,9 +97,9 @@ def test_a_delete_frees_its_fifo_group_for_its_own_receive_and_both_share_a_comm
     bodies = [str(number) for number in range(42)]
     fill(api, "chain", bodies, msgGroup="one")
     answer = delete(api, "chain", [receive(api, "chain")], 1)
-    before, got = commits_after(api, deletes=1), []
+    before, got = commits(api), []
     while answer["next"]["code"] == 0 and len(got) < 40:
         answer = delete(api, "chain", next_of(answer, "receiptHandle"), 1)
         got += next_of(answer, "msgBody") if answer["next"]["code"] == 0 else []
     assert got == bodies[2:]
-    assert commits_after(api, deletes=1 + len(got)) - before < 60
+    assert commits(api) - before < 60

@@ -2,12 +2,12 @@
 
 import collections
 import socket
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from api_clients import OWN_KEY, Key, configured_broker, metric
+from api_clients import OWN_KEY, Key, configured_broker
+from metrics import metric
 from waiting import TIMEOUT, attempts, wait_until
 
 
@@ -30,13 +30,8 @@ def flooder(operator):
     return key
 
 
-def fresh_metric(key, name):
-    time.sleep(0.1)  # The broker keeps the page for so long.
-    return metric(key.host, name)
-
-
 def of_flooder(flooder, name, resource):
-    return fresh_metric(flooder, rf'{name}{{namespace="2",name="\w+",resource="{resource}"}}')
+    return metric(flooder.host, rf'{name}{{namespace="2",name="\w+",resource="{resource}"}}')
 
 
 def row_of(answer):
@@ -80,9 +75,9 @@ def test_counts_and_bytes(operator, flooder):
         4450, "(10610)number of topics has reached the limit: the namespace has reached its quota of topics")
     full = "(10240)reach maximum retention number of message: the namespace has reached its quota of stored bytes"
     assert flood(flooder, operator, "x" * 1000) == {(0, ""): 10, (4410, full): 100}
-    written = fresh_metric(operator, "cmq_log_bytes_written_total")
+    written = metric(operator.host, "cmq_log_bytes_written_total")
     assert flooder.cmq("SendMessage", queueName="q", msgBody="x" * 60_000).content["code"] == 4410
-    assert fresh_metric(operator, "cmq_log_bytes_written_total") - written < 60_000
+    assert metric(operator.host, "cmq_log_bytes_written_total") - written < 60_000
     for name in "cmq_namespace_usage", "cmq_namespace_quota":
         assert of_flooder(flooder, name, "bytes") == 10_000, name
     consume(flooder)
@@ -119,11 +114,11 @@ def test_requests_without_a_valid_key_are_delayed_and_still_name_the_cause(opera
     request = f"GET /v2/index.php?{form} HTTP/1.1\r\nHost: {operator.host}\r\n\r\n".encode()
     with socket.create_connection(operator.host.split(":"), TIMEOUT) as stranger:
         stranger.sendall(request * 12)
-        wait_until("a delayed answer", lambda: fresh_metric(operator, "cmq_http_delayed_total"))
+        wait_until("a delayed answer", lambda: metric(operator.host, "cmq_http_delayed_total"))
         for _ in range(20):
             send_as_a_new_client(operator, "x")
         answers = b""
         while answers.count(b"(10270)") < 12 and (more := stranger.recv(65536)):
             answers += more
     assert answers.count(b"(10270)") == 12
-    assert fresh_metric(operator, "cmq_http_delayed_total") <= 2, "a valid request was delayed"
+    assert metric(operator.host, "cmq_http_delayed_total") <= 2, "a valid request was delayed"

@@ -13,9 +13,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from api_clients import Key, message, metric, operator_of
+from api_clients import Key, message, operator_of
 from process import ROOT, Command
-from waiting import wait_until
+from metrics import metric
 
 numbers = itertools.count(1)
 receipts = collections.defaultdict(str)  # of SQS, by queue
@@ -396,7 +396,6 @@ def site(operator):
         note_receipt(admin, name)
         admin.must("DeleteQueue", queueName=name)
     ours, theirs = objects_of(admin), objects_of(rival)
-    time.sleep(0.15)  # until /metrics is made anew
     return SimpleNamespace(operator=operator, admin=admin, rival=rival, keys=keys, ours=ours, theirs=theirs, refused=0,
                            commands=metric(operator.host, "cmq_commands_total"), diagnosed=count_diagnosed(operator))
 
@@ -426,7 +425,6 @@ def test_each_refusal_has_counted_once_and_changed_nothing(site):
     host = site.operator.host
     assert count_diagnosed(site.operator) - site.diagnosed == site.refused
     assert objects_of(site.admin) == site.ours
-    wait_until("a new metrics page", lambda: metric(host, "cmq_requests_forbidden_total") >= site.refused)
     assert metric(host, "cmq_requests_forbidden_total") == site.refused
     # Only the broker's own timers may have written to the log.
     assert metric(host, "cmq_commands_total") - site.commands < 8, "refused calls entered the log"

@@ -2,14 +2,13 @@
 
 import itertools
 import json
-import re
 import subprocess
 import time
 from typing import Any
-from urllib.request import urlopen
 
 import pytest
 
+from metrics import metric
 from waiting import TIMEOUT, attempts
 
 NUMBERS = itertools.count()
@@ -29,10 +28,7 @@ class Topic:
         self.cmq("subscription", "set", self.name, "envelope", *options)
 
     def questions(self) -> int:
-        with urlopen(self.broker.url() + "/metrics", timeout=TIMEOUT) as page:
-            found = re.findall(r'(?m)^cmq_requests_total{action="(?:Match|Get|List)Subscription.* (\S+)$',
-                               page.read().decode())
-        return sum(map(int, found))
+        return int(metric(self.broker.address(), r'cmq_requests_total{action="(?:Match|Get|List)Subscription.*') or 0)
 
     def publish(self, messages: list[dict], status: int = 0) -> tuple[int, int]:
         """Returns the number of questions, and of the seconds in which they were asked."""

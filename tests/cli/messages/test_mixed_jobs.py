@@ -1,12 +1,10 @@
 """A named batch whose jobs have their own options: they share requests, and a refused job stops the rest."""
 
 import json
-import re
-from urllib.request import urlopen
 
 import pytest
 
-from waiting import TIMEOUT
+from metrics import metric
 
 SEND = ("send", "q", "--ndjson", "--ticket=t", "--detach")
 
@@ -32,9 +30,8 @@ def test_jobs_with_their_own_options_share_requests(cmq, broker, kind):
     assert stored(cmq) == jobs(160)
     send(cmq, jobs(320))
     assert stored(cmq) == jobs(320)
-    with urlopen(f"http://{broker.address()}/metrics", timeout=TIMEOUT) as page:
-        sends = re.findall(r'(?m)^cmq_requests_total{action="\w*SendMessage".*} (\S+)$', page.read().decode())
-    assert 0 < sum(map(float, sends)) < 0.15 * (160 + 320)
+    sends = metric(broker.address(), r'cmq_requests_total{action="\w*SendMessage".*}')
+    assert 0 < sends < 0.15 * (160 + 320)
 
 
 def test_no_job_is_stored_behind_one_that_differs_from_the_ticket(cmq, broker):

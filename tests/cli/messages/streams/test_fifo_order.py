@@ -2,13 +2,13 @@
 
 import fcntl
 import json
-import re
 import subprocess
 
 import pytest
 
 import sites
 from judge import Outcome, judge
+from metrics import metric
 from waiting import TIMEOUT, attempts, wait_until
 
 ALL = list(range(1, 8001))
@@ -55,7 +55,7 @@ def site():
 
 
 def commits(site):
-    return float(re.search(r"(?m)^cmq_log_commits_total (\S+)", sites.get(site.nodes[0], "/metrics")[1])[1])
+    return metric(site.nodes[0].address(), "cmq_log_commits_total")
 
 
 @pytest.mark.parametrize("scheme", ["http", "https", "tcps"])
