@@ -33,7 +33,7 @@ UNSAMPLED = {
     "cmq_spares": [],
 }
 # The errors whose text on the wire does not say enough. The table adds the sentence that commands print.
-EXPLAINED = {10020, 10030, 10080, 10094, 10240, 10250, 10450, 10461, 10490, 10590, 10620, 10630, 10670, 10691, 10720}
+EXPLAINED = {10080, 10094, 10240, 10250, 10450, 10461, 10620, 10630, 10670, 10691}
 
 
 def escaped(text):
@@ -142,8 +142,10 @@ def error_rows():
 
 
 def cmq_errors():
+    """The table leaves out the remedy or list of causes with which a message ends."""
     for *numbers, text, sentence, _, _ in sorted(error_rows()):
-        message = escaped(re.sub(r"(?<=: )cmq .*", r"`\g<0>`", text.replace("%s", "NAME")))
+        message = escaped(re.split(r"; |: (?:cmq|it|its|they) |, (?:please|try|you|rewind|because) ", text)[0])
+        message = message.replace("%s", "NAME")
         yield *numbers, f"{message} *({escaped(sentence)})*" if int(numbers[0]) in EXPLAINED else message
 
 
