@@ -26,7 +26,7 @@ def only(*drivers):
 
 
 def within_a_shard(why):
-    """Marks a case that does not hold for a link between shards. man/scaling.md lists the differences."""
+    """Marks a case that does not hold for a link between shards. man/shards.md lists the differences."""
     def mark(case):
         case.why_within_a_shard = why
         return case

@@ -153,7 +153,7 @@ void await_order(const support::Shards& cluster, const std::string& body) {
 }
 
 void run_emptying_recipe(const support::Shards& cluster) {
-    const auto page = support::read_file("man/scaling.md");
+    const auto page = support::read_file("man/shards.md");
     const auto from = page.find("\ncmq ", page.find("### Emptying a shard"));
     REQUIRE(from != std::string::npos);
     const auto script =

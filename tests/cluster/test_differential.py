@@ -4,7 +4,7 @@ Every answer must be equal, and so must all messages and counts once the outboxe
 still, so a slow machine changes no result. SEEDS=n runs more seeds, and SEED=n replays one.
 
 A comment that begins with "Differs:" allows for an exception under "Links between shards" in
-man/scaling.md.
+man/shards.md.
 """
 
 import base64

@@ -241,7 +241,7 @@ def test_a_shard_that_is_restored_on_a_new_host_finds_its_address(cmq):
     first.run(f"cmq backup {backups} --port 7900")
     for process in third.running:
         process.kill()
-    restore = manual("shard-recovery", "Restoring one shard", "cmq restore").replace("/srv/backups", str(backups))
+    restore = manual("shards", "Restoring one shard", "cmq restore").replace("/srv/backups", str(backups))
     restore = restore.replace("/var/lib/cmq", "new").replace("10.0.0.1", "cmq.example.org") + " --yes"
     first.run(f"ip rule add to {fourth.address} ipproto tcp dport 7803 prohibit")
     fourth.run(restore, 9)

@@ -1,4 +1,4 @@
-// support/timers.h: the timers of test clusters (man/cluster-reference.md).
+// support/timers.h: the timers of test clusters (man/cluster.md).
 #pragma once
 
 #include <map>
