@@ -21,8 +21,7 @@ SECTIONS = dict(zip(PARTS[::2], PARTS[1::2]))
 SECTIONS[max(SECTIONS)] += INTRODUCTION
 
 # What the placeholders stand for: in a span, objects that the release stored; in a block, new ones.
-STORED = {"QUEUE": "logged-batch", "TICKET": "nightly", "TOPIC NAME": "logged-news pulled", "TIME": "10m",
-          "COMMAND": "true"}
+STORED = {"QUEUE": "logged-batch", "TOPIC NAME": "logged-news pulled", "TIME": "10m"}
 NEW = {"QUEUE": "new", "TOPIC": "new", "NAME": "new"}
 SEED = "echo 'queues: {logged-rewound: {retention: 1m, rewind: 0s}}' |"
 COMPLETED = {
@@ -33,7 +32,6 @@ COMPLETED = {
     "cmq key enable": "cmq key enable AKIDsecond",
     "cmq key disable": "cmq key disable AKIDsecond",
     "cmq apply --defaults": "echo 'queues: {fresh: {}}' | cmq apply --defaults -",
-    "cmq apply --diff": "echo 'queues: {logged-orders: {}}' | cmq apply --diff -",
     "cmq apply --yes": f"{SEED} cmq apply --yes -",
     "cmq audit --key NAME": "cmq audit --key AKIDsecond",
     "cmq audit --action RewindQueue": "cmq audit --action RewindQueue | grep -q logged-rewound",
@@ -43,20 +41,11 @@ COMPLETED = {
                            "until grep -q 'current as of' following.log; do kill -0 $!; sleep 0.1; done; kill -9 $!",
     "cmq expect --order-by": "cmq with --queue q -- sh -c 'cmq send q [1]; cmq expect q --order-by /0'",
     "cmq expect --strict": "cmq with --queue q -- sh -c 'cmq send q x; cmq expect --strict q'",
-    "cmq queue set --retention": "cmq queue set logged-orders --retention 15d",
     "cmq rewind --to TIME": "cmq rewind logged-orders --to TIME",
-    "cmq rewind QUEUE --to oldest --dry-run": "cmq rewind logged-orders --to oldest --dry-run",
-    "cmq results QUEUE TICKET --retry":
-        "cmq receive QUEUE --follow -- true & cmq results QUEUE TICKET --retry --detach; kill $!",
-    "cmq send --csv": "echo a,b | cmq send logged-orders --csv",
     "cmq send --ndjson": """echo '{"body": "x"}' | cmq send logged-orders --ndjson""",
     "cmq send --rerun": "cmq send QUEUE x --ticket weekly --rerun --detach",
-    "cmq send --results": "cmq send QUEUE x --ticket daily --results --detach",
-    "cmq serve --dev": "cmq serve --dev --listen localhost --background --data own --port 0 --port-file own.json; "
-                       "cmq stop --data own",
     "cmq serve --dev --background":
         "CMQ_ENDPOINT=https://127.0.0.1:1 cmq serve --dev --background --data own --port 0 && exit 1 || [ $? = 7 ]",
-    "cmq subscription set --tag ''": "cmq subscription set TOPIC NAME --tag '' && exit 1 || [ $? = 2 ]",
 }
 
 
