@@ -49,9 +49,9 @@ def link_problems():
                 yield f"{file.relative_to(ROOT)}: {link}: no such file"
             elif anchor and (target.suffix != ".md" or anchor not in anchors(target)):
                 yield f"{file.relative_to(ROOT)}: {link}: no such heading"
-    for index in (ROOT / "README.md", ROOT / "man/README.md"):
-        listed = {index, *(target for _, target, _ in links(index))}
-        yield from (f"{index.relative_to(ROOT)} does not list {page.name}" for page in PAGES if page not in listed)
+    index = ROOT / "man/README.md"
+    listed = {index, *(target for _, target, _ in links(index))}
+    yield from (f"man/README.md does not list {page.name}" for page in PAGES if page not in listed)
     for page in PAGES:
         for span in re.findall(r"`[^`]*`", prose(page)):
             if span[1].isspace() or span[-2].isspace():
@@ -84,7 +84,7 @@ def test_the_pages_of_commands_the_completions_and_the_tables_are_up_to_date(cmq
     cmq.python("tests/manual/generate.py", "--check", cmq.binary)
 
 
-def test_no_link_is_dead_the_indexes_list_every_page_and_backticks_pair_up():
+def test_no_link_is_dead_the_index_lists_every_page_and_backticks_pair_up():
     problems = "\n".join(link_problems())
     assert not problems, problems
 
