@@ -44,10 +44,8 @@ add_program() {
     name=cmq-$version-linux-$machine
 }
 
-# The documents keep their places in the repository, so that the links between them work.
 add_documents() {
     documents=$stage/usr/share/doc/cmq
-    cp -R --parents src/packaging/helm src/packaging/compose "$documents"
     install -Dm644 -t "$stage/usr/share/cmq" man/examples/alerts.yml man/examples/grafana.json
     "$here/copyright.sh" >"$documents/copyright"
     chmod -R u=rwX,go=rX "$stage/usr"

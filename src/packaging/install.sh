@@ -23,10 +23,12 @@ copy() {
     prefix=${2:-}
     install -Dm755 --strip --strip-program="${STRIP:-strip}" "$1" "$prefix/bin/cmq"
     src/make/man_pages.sh "$prefix/share/man"
+    # The documents keep their places in the repository, so that the links between them work.
     install -Dm644 -t "$prefix/share/doc/cmq" README.md
     find man -maxdepth 1 \( -name '*.md' -o -name '*.png' -o -name '*.svg' \) \
         -exec install -Dm644 -t "$prefix/share/doc/cmq/man" {} +
     find man/examples man/examples/flow -maxdepth 1 -type f -exec cp --parents -t "$prefix/share/doc/cmq" {} +
+    cp -R --parents src/packaging/helm src/packaging/compose "$prefix/share/doc/cmq"
     chmod -R u=rwX,go=rX "$prefix/share/doc/cmq"
     install -Dm644 man/output.schema.json "$prefix/share/cmq/output.schema.json"
     install -Dm644 completions/cmq.bash "$prefix/share/bash-completion/completions/cmq"

@@ -16,7 +16,7 @@ DEFINITION = r"(\w+)(?: =\s+([^,;]+)|\{([^;]*)\})"
 UNITS = {
     "bytes": [(1 << 40, " TiB"), (1 << 30, " GiB"), (1 << 20, " MiB"), (1 << 10, " KiB"), (1, " bytes")],
     "seconds": [(86_400, "d"), (3_600, "h"), (60, "m"), (1, "s")],
-    "ms": [(86_400_000, "d"), (1, "ms")],
+    "ms": [(86_400_000, "d"), (60_000, "m"), (1, "ms")],
     "": [(1_000_000_000, " billion"), (1_000_000, " million"), (1, "")],
 }
 # Defaults, units, and bounds that users meet only through another limit.

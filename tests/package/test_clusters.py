@@ -26,7 +26,7 @@ from process import BINARY, ROOT
 
 PACKAGE = ROOT / "src/packaging"
 CHART = PACKAGE / "helm/cmq"
-MANUAL = ROOT / "man/containers.md"
+MANUAL = CHART / "README.md"
 ALERTS = ROOT / "man/examples/alerts.yml"
 PATH = f"{BINARY.parent}:{PACKAGE / 'image/usr/bin'}:{os.environ['PATH']}"
 NETWORK = f"127.{os.getpid() // 256 % 200 + 1}.{os.getpid() % 256}"

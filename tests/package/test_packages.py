@@ -115,7 +115,8 @@ class Packages(unittest.TestCase):
                    "share/doc/cmq/man/console.png": "man/console.png",
                    "share/cmq/alerts.yml": "man/examples/alerts.yml",
                    "share/cmq/grafana.json": "man/examples/grafana.json"}
-        for path in ("man/examples/compose.yaml", "src/packaging/helm/cmq/values.yaml"):
+        for path in ("man/examples/compose.yaml", "src/packaging/compose/compose.yaml",
+                     "src/packaging/helm/cmq/values.yaml", "src/packaging/helm/cmq/README.md"):
             sources[f"share/doc/cmq/{path}"] = path
         for pattern in ("man/*.md", "man/*.svg"):
             sources |= {f"share/doc/cmq/man/{page.name}": f"man/{page.name}" for page in PROJECT.glob(pattern)}
@@ -123,7 +124,7 @@ class Packages(unittest.TestCase):
             with self.subTest(kind):
                 for installed, source in sources.items():
                     self.assertEqual((prefix / installed).read_bytes(), (PROJECT / source).read_bytes(), installed)
-                for page in ("man1/cmq.1", "man1/cmq-send.1", "man5/cmq.yaml.5", "man7/cmq-containers.7"):
+                for page in ("man1/cmq.1", "man1/cmq-send.1", "man5/cmq.yaml.5", "man7/cmq-install.7"):
                     self.assertTrue(list((prefix / "share/man").glob(page + "*")), page)
 
     def test_examples_keep_their_execute_bit(self):

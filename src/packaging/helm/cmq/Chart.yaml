@@ -1,6 +1,6 @@
 apiVersion: v2
 name: cmq
-description: A cmq cluster that forms by itself. See cmq-containers(7).
+description: A cmq cluster that forms by itself. See the chart's README.md.
 type: application
 version: 0.8.0
 appVersion: 0.8.0

@@ -39,10 +39,10 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{-   if eq .metadata.name "data" -}}
 {{-     $size := .spec.resources.requests.storage -}}
 {{-     if ne (include "cmq.bytes" $size) (include "cmq.bytes" $.Values.storage.size) -}}
-{{-       fail (printf "storage.size is %s in the StatefulSet, which cannot change it. Nothing was changed. Enlarge the volume claims, run `kubectl --namespace %s delete statefulset %s --cascade=orphan`, and upgrade again. See \"Larger volumes\" in cmq-containers(7)." $size $.Release.Namespace $name) -}}
+{{-       fail (printf "storage.size is %s in the StatefulSet, which cannot change it. Nothing was changed. Enlarge the volume claims, run `kubectl --namespace %s delete statefulset %s --cascade=orphan`, and upgrade again. See \"Larger volumes\" in the chart's README.md." $size $.Release.Namespace $name) -}}
 {{-     end -}}
 {{-     if and $.Values.storage.className (ne $.Values.storage.className (.spec.storageClassName | default "")) -}}
-{{-       fail "storage.className differs from that of the StatefulSet, which cannot change it. Nothing was changed. See \"Larger volumes\" in cmq-containers(7)." -}}
+{{-       fail "storage.className differs from that of the StatefulSet, which cannot change it. Nothing was changed. See \"Larger volumes\" in the chart's README.md." -}}
 {{-     end -}}
 {{-   end -}}
 {{- end -}}
