@@ -86,7 +86,7 @@ def test_only_a_single_line_loses_its_newline(file_broker: Any) -> None:
 
 def test_the_loop_of_the_manual_takes_whole_messages(file_broker: Any) -> None:
     cmq, bodies = file_broker.cmq, ["ship order 7\nto the back door\n", "  a\\b *"]
-    section = (ROOT / "man/scripting-reference.md").read_text().split("### Kept messages")[1]
+    section = (ROOT / "man/scripting.md").read_text().split("### In a loop")[1]
     loop = section.split("```")[1].split("\n", 1)[1]
     (cmq.home / "process").write_text('#!/bin/sh\nprintf "[%s]" "$1" >> processed\n')
     (cmq.home / "process").chmod(0o755)
