@@ -170,7 +170,7 @@ def test_each_refusal_and_warning_of_the_manual_has_a_case():
              "delivery_ranges": test_a_delivery_policy_must_be_in_range,
              "phone_number": test_a_telephone_number_must_be_well_formed,
              "queue_policy": test_a_queue_must_let_its_topic_send_and_cmq_with_warns_once}
-    manual = (ROOT / "man/sqs-reference.md").read_text()
+    manual = (ROOT / "man/sqs.md").read_text()
     assert re.findall(r"^\| `(\w+)` \|.*\| (?:Refused|Warned): ", manual, re.MULTILINE) == list(cases)
 
 

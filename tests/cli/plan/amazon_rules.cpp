@@ -11,12 +11,14 @@ using namespace cmq::support;
 
 TEST_SUITE("cli") {
     SCENARIO("the manual lists the leniencies that --strict-aws knows") {
-        const auto page = read_file("man/sqs-reference.md");
-        const auto begin = page.find("### More lenient");
+        const auto page = read_file("man/sqs.md");
+        const auto begin = page.find("## Differences from Amazon");
         std::istringstream section(page.substr(begin, page.find("\n#", begin) - begin));
         std::vector<std::string> rows;
         for (std::string line; std::getline(section, line);) {
             CHECK_FALSE(line.starts_with("- "));
+            // The table's other differences have no name, and nothing under --strict-aws.
+            if (line.ends_with("| |") && !line.starts_with("| `")) continue;
             if (line.starts_with('|')) rows.push_back(line);
         }
         REQUIRE(rows.size() == 2 + cmq::amazon::leniencies.size());

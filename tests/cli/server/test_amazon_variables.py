@@ -71,7 +71,7 @@ def test_boto3_finds_only_the_key_of_the_broker(cmq: Command, profiles: None) ->
 
 
 def test_the_manual_passes_a_profile_on_purpose(cmq: Command, profiles: None) -> None:
-    page = (ROOT / "man/sqs-reference.md").read_text()
+    page = (ROOT / "man/sqs.md").read_text()
     words = re.search(r"(?s)\ncmq (with -- env -u .*?) pytest\n", page)[1].replace("\\", "").split()
     assert not {line.split("=")[0] for line in cmq(*words, "env").splitlines()} & {*KEY, *FILES, *SWITCHES}
     assert cmq(*words, "AWS_EC2_METADATA_DISABLED=true", sys.executable, "-c", SHOW_KEY) == "staging-id\n"
