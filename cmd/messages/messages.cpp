@@ -556,7 +556,7 @@ struct TransactionList final : Command {
             "producer, and have been neither committed nor rolled back. The broker can query only "
             "TCP producers for the outcome. While the queue has no such producer, a pending "
             "message lasts for the queue's retention, but at least 15 days. It is then dropped, "
-            "and not dead-lettered.");
+            "or dead-lettered if the queue has a dead-letter queue.");
         arguments.about(
             "Starting at the time in the NEXT QUERY column, the broker queries a connected "
             "producer that uses a TCP SDK, even about messages sent by other producers. After the "

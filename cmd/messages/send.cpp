@@ -92,8 +92,8 @@ void Send::describe(Arguments& arguments) {
         .placeholder("TIME");
     arguments.flag(
         "--transaction", common.in_transaction,
-        "hide the message from consumers until `cmq transaction commit`; it is dropped if "
-        "still pending after 15 days; cannot be used with --delay or a FIFO queue");
+        "hide the message from consumers until `cmq transaction commit`; it may stay pending for "
+        "the queue's retention, and at least 15 days; cannot be used with --delay or a FIFO queue");
     arguments.flag("--results", wants_results,
                    "wait until workers have processed the messages, and print their outputs in "
                    "the order of the input, instead of ids; the queue needs --results on; "

@@ -162,7 +162,7 @@ std::string obstacle_to(const client::SubscriptionDetails& details, const Target
     return targets.lack(queue) ? "delivers to queue " + missing(queue) : "";
 }
 
-/// The recipe in man/scaling.md runs the command that ends this note.
+/// The recipe in man/shards.md runs the command that ends this note.
 void note_pause(Context& context, std::size_t depth, const std::string& name, std::int64_t left) {
     if (left == 0) return;
     const auto length = left == broker::forever ? "" : "--for " + std::to_string(left) + "s ";

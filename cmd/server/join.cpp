@@ -68,7 +68,7 @@ struct ClusterJoin final : Command {
             "node's id. Once started, the node replicates all data.\n\n"
             "The node listens on the address from which it reaches the cluster, and joins only if "
             "the cluster can connect back to it. The settings that all nodes share are copied and "
-            "printed; see cmq-cluster-reference(7).\n\n"
+            "printed; see cmq-cluster(7).\n\n"
             "A second node is a non-voting replica, so that the first can keep running without it. "
             "Once a third node is in sync, all three vote. `cmq serve --dev --join` joins and "
             "starts a node in one step.");

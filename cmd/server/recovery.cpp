@@ -206,7 +206,7 @@ struct Restore final : Command, RestoreOptions {
             "With --shard and --join, the new node instead takes over one lost shard in a running "
             "cluster. The data comes from the latest backup that has the shard, or else from a "
             "backup made before the shard split off. The shard's old nodes are removed, and the "
-            "other shards keep their data. See cmq-shard-recovery(7).");
+            "other shards keep their data. See cmq-shards(7).");
         arguments
             .option("--shard", only_shard, "restore only this shard into its cluster",
                     shard_numbers())

@@ -179,11 +179,11 @@ struct Repair final : Command {
             "not replicated is lost; without --apply the command shows the last term and index of "
             "the log, so that you can choose the most recent survivor. The others can return only "
             "by joining as new nodes, so stop them all first. If the command is interrupted, the "
-            "node does not start until you run the command again. See cmq-damage(7).");
+            "node does not start until you run the command again. See cmq-recovery(7).");
         arguments.about(
             "If the cluster has other shards, the node stays in the cluster, and --alone applies "
             "only to the node's own shard; spares then replace the lost members. See "
-            "cmq-shard-recovery(7).");
+            "cmq-shards(7).");
         arguments.required("dir", data, "data directory of a stopped broker")
             .offers(Offer::directory);
         arguments.output({Format::plain, Format::json}, keys_of(json_of({}, {})));

@@ -265,7 +265,7 @@ struct Serve final : Command, ServeOptions {
         arguments
             .flag("--strict-aws", emulator.strict,
                   "with --dev: refuse SQS and SNS requests as Amazon does, such as a second purge "
-                  "within 60s; see cmq-sqs-reference(7)")
+                  "within 60s; see cmq-sqs(7)")
             .goes_with("--dev");
         arguments
             .option("--account-id", emulator.account_id,

@@ -161,7 +161,7 @@ struct With final : Command {
             .placeholder("ID");
         arguments.flag("--strict-aws", strict_aws,
                        "refuse SQS and SNS requests as Amazon does, such as a second purge within "
-                       "60s; see cmq-sqs-reference(7)");
+                       "60s; see cmq-sqs(7)");
         arguments.flag("--keep-on-failure", keeps,
                        "if the command fails, keep the data and logs and print their location");
         describe_headings(arguments);

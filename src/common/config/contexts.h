@@ -47,7 +47,7 @@ Status change_contexts(const std::filesystem::path& file,
 
 /// Returns the file in which a context keeps the nodes that it has discovered. Its lines are the
 /// context's endpoint, the cluster's id, and the nodes. A context without it discovers nothing.
-/// It is apart from the user `file`, in which older releases refuse unknown keys.
+/// It is apart from the user `file`, so that ordinary commands never rewrite that (D16b).
 std::filesystem::path nodes_file(const std::filesystem::path& file, const std::string& name);
 /// Creates that file, or makes it forget its nodes.
 Status enable_discovery(const std::filesystem::path& file, const NamedContext& context);

@@ -12,7 +12,7 @@
 //     browsers    which web pages may ask     kept, permissions         what has no effect
 //     peek        LocalStack's /_aws          flat_json                 the parameters
 //
-// Source: the API references of SQS (2012-11-05) and SNS (2010-03-31); cmq-sqs-reference(7) has the
+// Source: the API references of SQS (2012-11-05) and SNS (2010-03-31); cmq-sqs(7) has the
 // differences.
 #pragma once
 

@@ -1,5 +1,5 @@
 // amazon/leniencies.h: where the broker is more lenient than Amazon, and what --strict-aws does
-// about it. cmq-sqs-reference(7) has the same table, and a test compares them.
+// about it. cmq-sqs(7) has the same table, and a test compares them.
 //
 // With --strict-aws, a request is refused only if Amazon would refuse it in any account. If a test
 // may merely have skipped a set-up step, such as a queue policy, the broker only warns.

@@ -1,4 +1,4 @@
-// What the console's key may do (man/permissions.md). This only hides buttons; the broker decides.
+// What the console's key may do (man/tenants.md). This only hides buttons; the broker decides.
 
 import { splitSubscription } from "./names.js";
 

@@ -30,7 +30,7 @@ import {
 /** @typedef {{title: string, stage: string, percent?: number}} Work */
 
 /**
- * The stages that follow the copy (man/scaling.md).
+ * The stages that follow the copy (man/shards.md).
  * @type {Record<string, string>}
  */
 const splitStages = {

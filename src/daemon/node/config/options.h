@@ -85,7 +85,7 @@ struct Options {
     bool console = true;  // the HTTP and HTTPS listeners serve /console/
     std::string label{};  // of the cluster, for people; may be empty
     std::chrono::milliseconds election_timeout = raft::Options{}.election;
-    /// For tests: divides the waits that man/cluster-reference.md lists.
+    /// For tests: divides the waits that man/cluster.md lists.
     int timer_speedup = 1;
     std::shared_ptr<CopyGuard> copy_guard{};  // for `cmq backup --follow`
     bool strict_aws = false;                  // with `dev`: see amazon::Options::strict
