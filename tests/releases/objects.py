@@ -11,6 +11,7 @@ import json
 import re
 import socket
 import struct
+from urllib.parse import urlencode
 
 from brokers import Endpoint
 from waiting import TIMEOUT, wait_until
@@ -18,7 +19,7 @@ from waiting import TIMEOUT, wait_until
 TCP_PORT, HOOK_PORT, UNUSED_PORT, PUSH_PORT = 7802, 7898, 7899, 8000
 HOUR = 3600
 TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, JOBS_FORMAT, TENANT_FORMAT, SHARD_FORMAT = 3, 7, 9, 12, 14, 15
-LEDGER_FORMAT, SUCCESSOR_FORMAT, OUTCOME_FORMAT, FORMAT_19, FORMAT_20 = 16, 17, 18, 19, 20
+LEDGER_FORMAT, SUCCESSOR_FORMAT, OUTCOME_FORMAT, FORMAT_19, FORMAT_20, FORMAT_21 = 16, 17, 18, 19, 20, 21
 FOREVER = 2 ** 31 - 1
 TICKET, SECOND_TICKET, CLOSED_TICKET = "0123456789abcdef" * 2, "2" * 32, "c" * 32
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
@@ -69,6 +70,17 @@ def send_bytes(api, queue, body, undecided_until=None):
                 raise RuntimeError(f"command {command}: {answer}")
         if undecided_until:
             wait_until("the transaction ends", undecided_until)
+
+
+def error_of(answer):
+    """Returns the number that begins the message of a refusal, or 0. The code alone is the same for many errors."""
+    return answer["code"] and int(re.match(r"\((\d+)\)", answer["message"])[1])
+
+
+def refused(api, action, **given):
+    """Makes a request that must fail. Its log entry must fail again in every replay."""
+    if api.signed(action, **given)["code"] == 0:
+        raise RuntimeError(f"{action} {given} was not refused")
 
 
 def receive(api, queue):
@@ -680,6 +692,121 @@ def fill_dead_twice(api, name):
     wait_until("a dead letter", lambda: count_ready(api, last) == 1)
 
 
+def fill_waiting_schedule(api):
+    """Leaves a schedule whose queue is full. It precedes fill_expired, whose day makes the first run due."""
+    api("CreateQueue", queueName="crowded", anyRange="true", maxMsgHeapNum=1, msgRetentionSeconds=FOREVER)
+    api("SendMessage", queueName="crowded", msgBody="fills the queue")
+    api("CreateSchedule", scheduleName="waiting", queueName="crowded", msgBody="waited", intervalSeconds=24 * HOUR)
+
+
+def fill_entries(api, name):
+    """Sends and publishes batches whose entries have their own options. A chain of links fills its queue."""
+    mixed, linked, topic = (f"{name}-{suffix}" for suffix in ("mixed", "linked", "entries"))
+
+    def batch(action, *forms):
+        answer = api(action, entry=[urlencode(form) for form in forms])
+        assert not any(one["code"] for one in answer["entryList"]), answer
+
+    api("CreateQueue", queueName=mixed, priorities="true")
+    api("CreateQueue", queueName=linked, fifo="true", anyRange="true", maxMsgHeapNum=2)
+    chain = {"queueName": linked, "msgGroup": "a"}
+    batch("BatchSendMessage",
+          {"queueName": mixed, "msgBody": "red", "msgAttributeName.0": "colour", "msgAttributeValue.0": "red"},
+          {"queueName": mixed, "msgBody": "urgent entry", "msgPriority": 9},
+          {"queueName": mixed, "msgBody": "delayed", "delaySeconds": HOUR},
+          chain | {"msgBody": "first", "dedupId": "1", "linkId": "used"},
+          chain | {"msgBody": "second", "dedupId": "2", "linkId": "last", "follows": "used"})
+    api("CreateTopic", topicName=topic)
+    api("Subscribe", topicName=topic, subscriptionName="tagged", protocol="queue", endpoint=mixed, filterTag=["a"])
+    api("Subscribe", topicName=topic, subscriptionName="all", protocol="pull")
+    batch("BatchPublishMessage", *({"topicName": topic, "msgBody": f"entry {tag}", "msgTag.0": tag} for tag in "ab"))
+
+
+def fill_labels(api, name):
+    """Leaves audit records with the name or description of their key. Then the keys change or are deleted."""
+    team = f"{name}-labelled"
+    api("CreateNamespace", namespaceName=team)
+    named = create_key(api, namespace=team, role="admin", keyName="deploy")
+    described = create_key(api, namespace=team, role="admin", description="former description")
+    temporary = create_key(api.with_key(named), ttlSeconds=12 * HOUR)
+    for queue, key in (("named", named), ("described", described), ("temporary", temporary)):
+        api.with_key(key)("CreateQueue", queueName=queue)
+    api("SetKey", keyId=described[0], description="present description")
+    api("DeleteKey", keyId=named[0], force="true")
+
+
+def fill_leases(api, name):
+    """Leaves a queue with a visibility timeout of 0, and the messages of a long receive that a delete has carried."""
+    visible, carried = f"{name}-visible", {"queueName": f"{name}-carried", "anyRange": "true"}
+    api("CreateQueue", queueName=visible, anyRange="true", visibilityTimeout=0)
+    api("SendMessage", queueName=visible, msgBody="never hidden")
+    sqs(api, "ReceiveMessage", visible)  # The CMQ API would hide it for a second.
+    api("CreateQueue", visibilityTimeout=12 * HOUR, **carried)
+    api("BatchSendMessage", msgBody=[f"row {at}" for at in range(72)], **carried)
+    first = receive(api, carried["queueName"])["receiptHandle"]
+    leased = api("BatchDeleteMessage", receiptHandle=[first], nextNumOfMsg=70, **carried)["next"]["msgInfoList"]
+    return {"carried handle": leased[69]["receiptHandle"]}
+
+
+def fill_watched(api, name):
+    """Leaves a watcher with the copy of a refused publish, which is traced because nobody else took it."""
+    topic = f"{name}-watched"
+    api("CreateTopic", topicName=topic, trace="true")
+    api("Subscribe", topicName=topic, subscriptionName="lasting", protocol="pull", filterTag=["a"])
+    api("Subscribe", topicName=topic, subscriptionName="live-1", protocol="pull", lifetimeSeconds=HOUR)
+    api("PublishMessage", topicName=topic, msgBody="taken", msgTag=["a"])
+    refused(api, "PublishMessage", topicName=topic, msgBody="only watched", msgTag=["b"])
+
+
+def fill_new_target(api, name):
+    """Gives a failing webhook a new target, which clears its last error. A pause keeps it from failing again."""
+    webhook = {"topicName": f"{name}-retargeted", "subscriptionName": "paused"}
+    api("CreateTopic", topicName=webhook["topicName"])
+    api("Subscribe", protocol="http", endpoint=f"http://127.0.0.1:{UNUSED_PORT}/old", **webhook)
+    api("PublishMessage", topicName=webhook["topicName"], msgBody="for the new target")
+    wait_until("a push fails", lambda: "failure" in api("GetSubscriptionAttributes", **webhook))
+    api("SetSubscriptionAttributes", pauseSeconds=FOREVER, **webhook)
+    api("SetSubscriptionAttributes", protocol="http", endpoint=f"http://127.0.0.1:{UNUSED_PORT}/new", **webhook)
+
+
+def report_cancelled(api, name, job):
+    api("ChangeMessageVisibility", queueName=f"{name}-reported", visibilityTimeout=0, exitStatus=143,
+        output="until the cancel", **job)
+
+
+def fill_late_reports(api, name):
+    """Cancels two running jobs, and reports on the first. Of two finished tickets, one is deleted by its age."""
+    queue = f"{name}-reported"
+    api("CreateQueue", queueName=queue, results="true", visibilityTimeout=12 * HOUR)
+    for ticket, age in (("old", 0), ("young", HOUR)):
+        api("SendMessage", queueName=queue, ticket=ticket, firstJob=1, msgBody=ticket)
+        api("DeleteMessage", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"], exitStatus=0)
+        api("ChangeTicket", queueName=queue, ticket=ticket, operation="delete", olderThanSeconds=age)
+    api("BatchSendMessage", queueName=queue, ticket="stopped", firstJob=1, msgBody=["reported", "late", "waiting"])
+    reported, late = ({"cancelledMsgId": one["msgId"], "receiptHandle": one["receiptHandle"]}
+                      for one in api("BatchReceiveMessage", queueName=queue, numOfMsg=2)["msgInfoList"])
+    for job in (reported, late):
+        api("CancelMessage", queueName=queue, msgId=job["cancelledMsgId"], running="true")
+    report_cancelled(api, name, reported)
+    return {"unreported job": late}
+
+
+def fill_guards(api, name):
+    """Logs what format 20 would have carried out: a loss of history, a restore beyond a limit, and a drain."""
+    topic, queue = f"{name}-bounded", f"{name}-bounded.one"
+    subscription = {"topicName": topic, "subscriptionName": "one"}
+    api("CreateTopic", topicName=topic)
+    api("Subscribe", protocol="pull", maxMsgHeapNum=1, rewindSeconds=12 * HOUR, **subscription)
+    api("PublishMessage", topicName=topic, msgBody="deleted")
+    api("DeleteMessage", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"])
+    api("PublishMessage", topicName=topic, msgBody="waiting")
+    check = {"refuseLoss": "true", "withHistory": "true", **subscription}
+    api("SetSubscriptionAttributes", rewindSeconds=24 * HOUR, **check)
+    refused(api, "SetSubscriptionAttributes", rewindSeconds=0, **check)
+    refused(api, "RestoreMessages", queueName=queue, oldest="true")
+    api("MoveMessages", queueName="undecided-dead", targetQueueName=f"{name}-mixed")  # skips the uncommitted message
+
+
 def far_queues(name):
     """The names that must belong to another shard than the rest."""
     return [f"{name}-{suffix}" for suffix in ("far", "far-full", "far-missing")]
@@ -774,6 +901,13 @@ def fill(api, other, name, version):
         fill_history(api, name)
         kept |= fill_stopped_jobs(api, name)
         fill_dead_twice(api, name)
+    if version >= FORMAT_21:
+        fill_entries(api, name)
+        fill_labels(api, name)
+        kept |= fill_leases(api, name) | fill_late_reports(api, name)
+        fill_watched(api, name)
+        fill_new_target(api, name)
+        fill_guards(api, name)
     if version >= TENANT_FORMAT:
         fill_amazon_policies(api, name)
         kept |= fill_tenants(api, name, version)
@@ -856,6 +990,26 @@ def show_history(api, name, its):
     return answers
 
 
+def show_labels_and_reports(api, name, its):
+    """Shows what format 21 adds. A `failure` gets another key, because test_stored.py ignores that one."""
+    answers = Answers()
+    for label in ("deploy", "former description", "present description"):
+        answers.ask(api, "ListAudit", namespace=f"{name}-labelled", keyId=label, before=its["audited"])
+    answers[f"reported tickets {name}"] = read_tickets(api, f"{name}-reported")
+    answers.ask(api, "ListJobDigests", queueName=f"{name}-reported", ticket="stopped")
+    answers.ask(api, "GetQueueAttributes", queueName=f"{name}-visible", anyRange="true")
+    answers.ask(api, "QueryMessageTrace", topicName=f"{name}-watched")
+    answers.ask(api, "QueryMessageTrace", queueName=f"{name}-carried")
+    answers.ask(api, "PeekRestore", queueName=f"{name}-bounded.one", oldest="true")
+    webhook = api("GetSubscriptionAttributes", topicName=f"{name}-retargeted", subscriptionName="paused")
+    answers[f"last error {name}"] = webhook.get("failure")
+    return answers
+
+
+def failure_of_waiting_schedule(api):
+    return next(one["failure"] for one in api("ListSchedule")["scheduleList"] if one["scheduleName"] == "waiting")
+
+
 def show(api, other, cmq, kept, version):
     """Changes nothing."""
     answers = Answers()
@@ -911,6 +1065,10 @@ def show(api, other, cmq, kept, version):
     if version >= FORMAT_20:
         for name, its in kept.items():
             answers |= show_history(api, name, its)
+    if version >= FORMAT_21:
+        answers["the schedule waits"] = failure_of_waiting_schedule(api)
+        for name, its in kept.items():
+            answers |= show_labels_and_reports(api, name, its)
     return answers
 
 
@@ -927,6 +1085,10 @@ def repeat(api, kept, version):
         if version >= FORMAT_20:
             answers.ask(api, "SnsPublishMessage", topicName=f"{name}-unlimited", msgBody="compared", dedupId="news-2",
                         compareContent="true")
+        if version >= FORMAT_21:  # The queue is full, so the error tells whether it knows the link.
+            for link in ("used", "last"):
+                answers[f"after the link {link} {name}"] = error_of(api.signed(
+                    "SendMessage", queueName=f"{name}-linked", msgBody="third", msgGroup="a", follows=link))
     return answers
 
 
@@ -1016,6 +1178,15 @@ def resume_early(api, name):
     return {"late": late["msgBody"], "tickets": read_tickets(api, f"{name}-reading")}
 
 
+def resume_leases(api, name, its):
+    """Uses the handles of a carried receive and of a cancelled job, and receives a message that is never hidden."""
+    api("DeleteMessage", queueName=f"{name}-carried", receiptHandle=its["carried handle"])
+    report_cancelled(api, name, its["unreported job"])
+    receives = [len(sqs(api, "ReceiveMessage", f"{name}-visible").get("Messages", [])) for _ in range(2)]
+    api("SetQueueAttributes", queueName=f"{name}-visible", visibilityTimeout=60)  # A drain needs leases that last.
+    return {"receives": receives, "tickets": read_tickets(api, f"{name}-reported")}
+
+
 def resume(api, kept, version):
     """Lifts pauses and limits, and finishes jobs, from format 16 on. A restored backup gives the same answers."""
     answers = Answers()
@@ -1046,6 +1217,11 @@ def resume(api, kept, version):
             for queue in queues_with_history(name):
                 api("RestoreMessages", queueName=queue, oldest="true")
                 answers[f"restored {queue}"] = drain(api, queue)
+        if version >= FORMAT_21:
+            answers[f"leases {name}"] = resume_leases(api, name, its)
+            answers[f"watched {name}"] = drain(api, f"{name}-watched.live-1")
+    if version >= FORMAT_21:  # The run gets a new id, which differs in a restored backup.
+        answers["scheduled"] = [one["msgBody"] for one in drain_waiting(api, "crowded", 2)]
     far = [far_queues(name)[1:] for name, its in kept.items() if "in outboxes" in its]
     for full, missing in far:  # All at once, because each outbox notices it only at its next attempt.
         api("SetQueueAttributes", queueName=full, maxMsgHeapNum=1000000)

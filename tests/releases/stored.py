@@ -197,6 +197,8 @@ def write_nodes(cmq):
     def checkpoints():
         return {file: file.read_bytes() for file in cmq.home.glob("node*/state/*.db")}
 
+    if version >= objects.FORMAT_21:
+        objects.fill_waiting_schedule(cluster.api)
     if version >= objects.LEDGER_FORMAT:
         objects.fill_expired(cluster.api)
     if version >= objects.OUTCOME_FORMAT:

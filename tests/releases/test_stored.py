@@ -8,6 +8,7 @@ each shard alone, and in the restored backup. Later formats add steps:
     from 17  retries named tickets, and uses up bursts
     from 18  retries halted tickets, and upgrades while a continuous backup is away
     from 20  restores deleted messages
+    from 21  reports on cancelled jobs, and makes room for a schedule that waits
 
 Messages and certificates expire, so the wall clock is set to when the archive was written. The nodes keep their ports,
 7800 to 7899, and push to port 8000. run.py gives this file a network of its own; so does support/own_network.sh.
