@@ -131,7 +131,7 @@ public:
     /// Whether a receive from `queue` must go through the log even when there is no message: it
     /// renews a subscription that ends when nobody receives from it, or its Receive::attempt would
     /// get the messages of an earlier one.
-    bool must_log_receive(QueueId queue, std::uint64_t attempt) const;
+    bool must_log_receive(QueueId queue, std::uint64_t attempt, Stamp now) const;
 
     /// Queues in which a message became ready, or that were deleted, since the last call.
     std::vector<QueueId> take_woken();

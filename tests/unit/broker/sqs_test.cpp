@@ -204,8 +204,8 @@ TEST_SUITE("unit/broker") {
         REQUIRE(first.size() == 2);
         broker.now += 29s;
         broker.restart();
-        CHECK_FALSE(broker.state->must_log_receive(broker.id(), 8));
-        CHECK(broker.state->must_log_receive(broker.id(), 7));
+        CHECK_FALSE(broker.state->must_log_receive(broker.id(), 8, broker.now));
+        CHECK(broker.state->must_log_receive(broker.id(), 7, broker.now));
         const auto again = broker.take_as_sqs(0, 7);
         REQUIRE(again.size() == 2);
         CHECK(again[1].handle == first[1].handle);

@@ -172,6 +172,16 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.end_topic());
     }
 
+    SCENARIO("an empty receive renews a subscription also while the log stands still") {
+        News broker;
+        REQUIRE(broker.apply(Subscribe{.topic = "news", .name = "live", .lifetime = 60}));
+        const auto live =
+            broker.state->find(space_of(broker.space, Kind::subscription), "news.live");
+        REQUIRE(live);
+        CHECK_FALSE(broker.state->must_log_receive(*live, 0, broker.now + 14s));
+        CHECK(broker.state->must_log_receive(*live, 0, broker.now + 15s));
+    }
+
     SCENARIO("names, limits and dedupIds of topics") {
         News broker;
         CHECK(refused(broker.apply(CreateTopic{"News", {}, FilterType::tags})) ==

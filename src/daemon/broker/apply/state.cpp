@@ -300,13 +300,13 @@ bool State::exceeds_quota(std::string_view command) const {
     return decoded && broker::exceeds_quota(core, *decoded);
 }
 
-bool State::must_log_receive(QueueId queue, std::uint64_t attempt) const {
+bool State::must_log_receive(QueueId queue, std::uint64_t attempt, Stamp now) const {
     const auto& core = parts_->core;
     auto* found = attempt == 0 ? nullptr : parts_->core.find(queue);
     if (found && !leased_by(*found, attempt, core.clock).empty()) return true;
     const auto* subscription = parts_->core.topics.subscription(queue);
     if (!subscription || subscription->lifetime == 0) return false;
-    return core.clock >= subscription->renewed + std::chrono::seconds{subscription->lifetime / 4};
+    return now >= subscription->renewed + std::chrono::seconds{subscription->lifetime / 4};
 }
 
 std::vector<QueueId> State::take_woken() {

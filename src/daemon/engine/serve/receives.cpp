@@ -93,7 +93,7 @@ void Receives::submit(Poll&& poll, Ticket ticket, Continuation&& done) {
     // Receives that are parked already come first. One that keeps a temporary subscription alive
     // goes through the log even without a message, and so does one that is repeated.
     if (((may_get_one || may_follow_delete) && !waiting_.has(*queue)) ||
-        state.must_log_receive(*queue, waiter.poll.attempt))
+        state.must_log_receive(*queue, waiter.poll.attempt, group_.time.now()))
         return enqueue(std::move(waiter));
     const bool is_over = deadline <= group_.now();
     // Promised messages may be left over: a receive may get another one, or leadership may be lost.
