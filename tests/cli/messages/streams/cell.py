@@ -85,6 +85,9 @@ class Cell(PatientCommand):
     def hold(self):
         """Keeps the command from finishing before the event."""
 
+    def has_begun(self):
+        return not self.reader.is_reading() and len(self.arrived()) >= len(self.first)
+
     def arrived(self):
         return numbers_in(self.reader.text)
 
@@ -143,13 +146,13 @@ class Cell(PatientCommand):
         os.close(self.reader.command_end)
 
     def get_under_way(self, options=""):
-        """Starts the command, and returns when the first messages have arrived. The reader then pauses."""
+        """Starts the command, and returns when it has handled the first messages. The reader then pauses."""
         self.begin(options)
         if not self.first:
             return
         if not self.command.has("quiet"):
             self.reader.read(len(self.first))
-        has_begun = self.wait(lambda: not self.reader.is_reading() and len(self.arrived()) >= len(self.first))
+        has_begun = self.wait(self.has_begun)
         assert has_begun and not self.process.poll(), f"it failed before the event: {self.errors()}"
         self.hold()
 

@@ -114,7 +114,7 @@ def no_room(fill, options=""):
             make_room()
             cell.must_finish(statuses=(0,))
         else:
-            cell.must_end(says="full|quota", statuses=(8 if cell.command.has("single, send-ticket") else 10,))
+            cell.must_end(says="full|quota", statuses=(8 if cell.command.has("single, send-ticket, import") else 10,))
     return steps
 
 

@@ -10,10 +10,12 @@ Events and exceptions select commands by name, or by these traits:
     moves    moves messages between queues       temporary  has a temporary subscription
 """
 
+import fcntl
 import json
 import re
 import signal
 import subprocess
+import termios
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -42,6 +44,13 @@ class Send(Cell):
 
     def kept(self):
         return []
+
+
+class Import(Send):
+    """Stores nothing before its input has ended, so it is under way once it has read the first messages."""
+
+    def has_begun(self):
+        return not any(fcntl.ioctl(self.process.stdin, termios.FIONREAD, bytes(4)))
 
 
 class Publish(Send):
@@ -245,7 +254,7 @@ COMMANDS = [Command(*row) for row in [
     ("send-tcp", Send, 60, "send out --ndjson", "ndjson tcp"),
     ("send-results", SendJobs, 8, "send out --lines --results"),
     ("send-ticket", SendJobs, 8, "send out --lines --results --ticket batch"),
-    ("import", Send, 60, "import out", "ndjson quiet"),
+    ("import", Import, 60, "import out", "ndjson quiet"),
     ("publish", Publish, 1, "publish news --tag a", "single"),
     ("publish-lines", Publish, 60, "publish news --tag a --lines"),
     ("publish-ndjson", Publish, 80, "publish news --ndjson", "ndjson"),

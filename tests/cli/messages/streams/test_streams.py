@@ -39,6 +39,7 @@ LEFT_OUT = [
 # for that, and the reason.
 WAIVED = [
     ("sends !takes", "sigkill", "lost", "", "A killed sender cannot report what it has not sent."),
+    ("import", "sigint", "lost", "", "The signal comes before the end of the input, so the import has not begun."),
     ("any", "deleted", "lost", "", "The messages were deleted with their queue."),
     ("temporary", "reader-absent *-dies disk-full one-refused sig* away-limited", "lost", "",
      "A temporary subscription ends with its command."),
