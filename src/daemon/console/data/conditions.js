@@ -1,4 +1,5 @@
-// The conditions of `--match` (man/file-formats.md). A test compares these with match/condition.cpp.
+// The conditions of `--match` (man/file-formats.md).
+// A test compares these with match/condition.cpp.
 
 /** @import { Message } from "./types.js" */
 
