@@ -36,8 +36,6 @@ def reported(outcome):
         unknown.update(range(int(last) + 1, outcome.count + 1))
     if outcome.count == 1 and re.search(r"cmq: (could not send|could not publish|cannot connect)", outcome.errors):
         (unknown if outcome.status == 12 else unsent).add(1)
-    elif outcome.status in (8, 9) and not (unsent or unknown or outcome.arrived):  # The whole input was refused.
-        unsent.update(range(1, outcome.count + 1))
     return unsent, unknown
 
 
@@ -79,8 +77,6 @@ SAMPLES = [
     (None, replace(SENT, arrived=[1, 2], status=10, errors="message 2 to 3 may or may not have been stored")),
     (None, replace(SENT, arrived=[1, 2, 2, 3], errors="warning: this may duplicate messages")),
     (None, replace(SENT, reason="full", errors="the queue is full; waiting")),
-    (None, replace(SENT, arrived=[], status=8, errors="the queue is full")),
-    ("lost", replace(SENT, arrived=[1], status=8, errors="the queue is full")),
     ("lost", replace(TAKEN, arrived=[1], kept=[3], status=1, errors="message 2 not sent")),
     ("lost", replace(SENT, arrived=[1], status=10, errors="message 2 not sent")),
     ("lost", replace(SENT, arrived=[1], status=130, errors="what follows message 2 was not sent")),

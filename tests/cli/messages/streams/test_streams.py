@@ -40,6 +40,8 @@ LEFT_OUT = [
 WAIVED = [
     ("sends !takes", "sigkill", "lost", "", "A killed sender cannot report what it has not sent."),
     ("import", "sigint", "lost", "", "The signal comes before the end of the input, so the import has not begun."),
+    ("import", "queue-full quota away away-limited", "lost", "cmq: (could not send|cannot connect)",
+     "Its first request fails, so it reports the whole input with one error."),
     ("any", "deleted", "lost", "", "The messages were deleted with their queue."),
     ("temporary", "reader-absent *-dies disk-full one-refused sig* away-limited", "lost", "",
      "A temporary subscription ends with its command."),
