@@ -58,10 +58,13 @@ std::string grace_hint(const Record& record) {
     return {};
 }
 
-/// Returns what may yet lead to a message for the entry.
+/// Returns what may yet lead to a message for the entry. A timer that is due is left out unless
+/// it kept the broker busy: it is gone a moment later, and would make equal runs report
+/// differently.
 broker::Activity ahead_of(const Record& record, const Entry& entry, broker::Activity activity) {
     if (!entry.judge.needs_more() && !record.turn.was_too_busy) return {};
     std::erase_if(activity.items, [&](const broker::ActivityItem& item) {
+        if (item.kind == broker::ActivityKind::firing) return !record.turn.was_too_busy;
         return item.kind == broker::ActivityKind::schedule &&
                record.ever_fired.contains(item.name) && !entry.schedules.contains(item.name);
     });

@@ -397,6 +397,19 @@ TEST_SUITE("unit/expect") {
         CHECK(extending.run(entries, strict_mode()).warnings == "");
     }
 
+    SCENARIO("test engine: a failure names a due timer only if the broker stayed busy") {
+        const Entries entries{entry_for("out")};
+        const Settings settings;
+        Record record(entries, settings);
+        begin_turn(record, 0, 0ms);
+        const broker::Activity activity{
+            .items = {{"timed", ActivityKind::firing}, {"unread", ActivityKind::ready, 1}}};
+        CHECK(has(describe_failure(record, 0, "", activity), "unread"));
+        CHECK_FALSE(has(describe_failure(record, 0, "", activity), "timed"));
+        record.turn.was_too_busy = true;
+        CHECK(has(describe_failure(record, 0, "", activity), "timed"));
+    }
+
     SCENARIO("test engine: endless work fails under both policies") {
         const Script script{{}, [](Observation& seen, const Record&) {
                                 seen.activity.items.push_back({"hook", ActivityKind::pushing, 1});
