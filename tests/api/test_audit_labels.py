@@ -1,4 +1,4 @@
-"""`cmq audit --key` finds a key by its name or description, whatever has become of the key."""
+"""`cmq audit` finds a key by its name or description, as the author of a change and as its target."""
 
 from typing import Any
 
@@ -50,3 +50,18 @@ def test_a_team_does_not_see_the_label_of_an_operator(cmq: Command, broker: Brok
     (record,) = team.must("ListAudit", keyId=operator["secret_id"])["recordList"]
     assert "keyLabel" not in record
     assert team.must("ListAudit", keyId="oncall")["recordList"] == []
+
+
+def test_the_changes_of_a_key_are_found_by_its_name(cmq: Command, broker: Broker) -> None:
+    def actions(target: str) -> list[str]:
+        return cmq("audit", "--target", target, "-o", "template={action}").split()
+
+    old = cmq.json("key", "create", "--name", "deploy", "--role", "admin")
+    cmq("key", "create", "--name", "other", "--role", "admin")
+    cmq("key", "rotate", "deploy")
+    cmq("key", "set", "deploy", "--description", "CI")
+    cmq("queue", "create", "deploy")
+    cmq("queue", "create", old["secret_id"])
+    assert actions("deploy") == ["CreateKey", "RotateKey", "SetKey", "CreateQueue"]
+    assert actions(old["secret_id"]) == ["CreateKey", "RotateKey", "CreateQueue"]
+    assert actions("dep") == []

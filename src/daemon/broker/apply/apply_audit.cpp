@@ -136,18 +136,23 @@ tl::expected<std::optional<Namespace>, Refusal> audited_namespace(
     return space;
 }
 
-/// Returns the record as `who` sees it, if it matches. A key is found by the label that it had
-/// then, and by its current one. Only operators see the labels of another namespace's keys.
+/// Returns the record as `who` sees it, if it matches. A key is found by its current label, and
+/// as the author also by the one that it had then. Only operators see the labels of another
+/// namespace's keys.
 std::optional<AuditRecord> match_audit(const Core& core, const Authority& who,
                                        const AuditRecord& record, const ListAudit& question) {
     const auto matches = [](const std::string& text, const std::string& filter) {
         return filter.empty() || equal_ignoring_case(text, filter);
     };
-    if (!matches(record.action, question.action) || !matches(record.target, question.target))
-        return std::nullopt;
     const auto visible_label = [&who](const AuditRecord& of) {
         return who.is_operator() || of.key_space == who.space ? of.key_label : std::string();
     };
+    const auto is_named_key = [&] {
+        return record.action.ends_with("Key") &&
+               matches(visible_label(current_label(core, record.target)), question.target);
+    };
+    if (!matches(record.action, question.action)) return std::nullopt;
+    if (!matches(record.target, question.target) && !is_named_key()) return std::nullopt;
     const auto& permanent = record.parent_key.empty() ? record.key : record.parent_key;
     const auto then = visible_label(record), now = visible_label(current_label(core, permanent));
     if (record.key != question.key && permanent != question.key && !matches(then, question.key) &&
