@@ -190,7 +190,8 @@ def test_a_closed_socket_is_not_taken_for_roots(cmq: Command, system: dict[str, 
 
 def test_the_kernel_is_asked_once_for_a_connection_that_needs_it(cmq: Command) -> None:
     trace = cmq.home / "trace"
-    broker = Broker(cmq, launcher=[strace(), "-Dfqq", "-esocket", "-o", trace]).use()
+    no_leak_check = "-EASAN_OPTIONS=detect_leaks=0"  # It fails in a traced process.
+    broker = Broker(cmq, launcher=[strace(), "-Dfqq", "-esocket", no_leak_check, "-o", trace]).use()
     cmq("queue", "list", "--endpoint", broker.url())
     with connected(ROOT_USER, broker.ports["http"]) as client:
         assert ask(client, "/healthz")[0] == 200
