@@ -79,14 +79,42 @@ class Site(Command):
         return held
 
 
+@contextlib.contextmanager
+def running_site():
+    """Yields a Site with a broker and the queue "q"."""
+    with Site() as site:
+        site.broker = Broker(site, "--queue", "q").use()
+        yield site
+
+
+@pytest.fixture
+def site():
+    with running_site() as site:
+        yield site
+
+
 def on_site(play):
-    """Makes a concurrent case, which gets a Site with a broker and the queue "q"."""
+    """Makes a concurrent case, which gets a running Site."""
     @pytest.mark.concurrent
     def case():
-        with Site() as site:
-            site.broker = Broker(site, "--queue", "q").use()
+        with running_site() as site:
             play(site)
     return case
+
+
+def test_silent_first_node(site):
+    """Runs before the concurrent cases, whose load could make one send outlast the timeout of a handshake."""
+    for scheme in "https", "tcps":
+        silent = site.reserve_port()
+        silent.listen()
+        silent.settimeout(TIMEOUT)
+        first = f"{scheme}://127.0.0.1:{silent.getsockname()[1]}"
+        both = f"--endpoint {first},{site.url(scheme)}"
+        alone = site.begin(f"queue list --endpoint {first}")
+        site.enter_context(silent.accept()[0])
+        site.do(f"send q x {both}")
+        alone.kill()  # It began earlier, and still waits for its handshake.
+    assert site.count("q") == 2
 
 
 @on_site
@@ -184,21 +212,6 @@ def test_long_outage(site):
     sender.ends().prints("the broker is back").prints("message 2 may be stored twice")
     assert "twice" not in late.ends().err
     assert site.count("q") == 3
-
-
-@on_site
-def test_silent_first_node(site):
-    for scheme in "https", "tcps":
-        silent = site.reserve_port()
-        silent.listen()
-        silent.settimeout(TIMEOUT)
-        first = f"{scheme}://127.0.0.1:{silent.getsockname()[1]}"
-        both = f"--endpoint {first},{site.url(scheme)}"
-        alone = site.begin(f"queue list --endpoint {first}")
-        site.enter_context(silent.accept()[0])
-        site.do(f"send q x {both}")
-        alone.kill()  # It began earlier, and still waits for its handshake.
-    assert site.count("q") == 2
 
 
 @on_site
