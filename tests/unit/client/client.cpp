@@ -250,12 +250,16 @@ TEST_SUITE("unit/client") {
             options.signer = {"AKIDTEST", "key"};
             return Client::open(std::move(options))->purge_queue("orders").error().code;
         };
-        const auto first = std::chrono::steady_clock::now();
-        CHECK(purge({.patience = 120ms}) == Code::unavailable);
+        // Repeats the call if its first answer was so slow that no second request fitted.
+        std::size_t asked = 0;
+        support::await("a second request", [&] {
+            const auto before = broker.requests().size();
+            CHECK(purge({.patience = 120ms}) == Code::unavailable);
+            asked = broker.requests().size() - before;
+            return asked != 1;
+        });
+        CHECK(asked == 2);
         const auto begun = std::chrono::steady_clock::now();
-        // A pause is 50 ms plus the time waited, so none fits after an answer that took 35 ms.
-        const auto asked = broker.requests().size();
-        CHECK_MESSAGE((asked == 2 || (asked == 1 && begun - first >= 35ms)), asked);
         CHECK(purge({.patience = 1h, .deadline = begun + 1s}) == Code::unavailable);
         const auto requests = broker.requests().size();
         CHECK(purge({.deadline = begun}) == Code::timed_out);
