@@ -792,7 +792,7 @@ def fill_late_reports(api, name):
 
 
 def fill_guards(api, name):
-    """Logs what format 20 would have carried out: a loss of history, a restore beyond a limit, and a drain."""
+    """Logs what format 20 would have carried out: two losses, a restore beyond a limit, and a drain."""
     topic, queue = f"{name}-bounded", f"{name}-bounded.one"
     subscription = {"topicName": topic, "subscriptionName": "one"}
     api("CreateTopic", topicName=topic)
@@ -803,6 +803,8 @@ def fill_guards(api, name):
     check = {"refuseLoss": "true", "withHistory": "true", **subscription}
     api("SetSubscriptionAttributes", rewindSeconds=24 * HOUR, **check)
     refused(api, "SetSubscriptionAttributes", rewindSeconds=0, **check)
+    refused(api, "SetSubscriptionAttributes", topicName=f"{name}-news", subscriptionName="failing", final4xx="true",
+            refuseLoss="true")
     refused(api, "RestoreMessages", queueName=queue, oldest="true")
     api("MoveMessages", queueName="undecided-dead", targetQueueName=f"{name}-mixed")  # skips the uncommitted message
 

@@ -17,6 +17,8 @@ has seven: two shards and a spare. The later generations also leave messages in 
 With RELEASE-waiting in place of RELEASE, the archive has two shards whose messages wait for their
 targets (waiting_messages.py). All that the release delivers must also arrive after an upgrade.
 
+With b6b660ed-batches, it has a development broker with two batches of `cmq run --ticket` (run_batches.py).
+
 The nodes keep their ports, so this runs in a private network namespace if the machine allows one.
 """
 
@@ -33,10 +35,11 @@ HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "support"))
 
 import objects  # noqa: E402
+import run_batches  # noqa: E402
 import waiting_messages  # noqa: E402
 from broker import Broker  # noqa: E402
-from brokers import PatientClient, client_for  # noqa: E402
-from needs import need_tools  # noqa: E402
+from brokers import Client, PatientClient, client_for  # noqa: E402
+from needs import need_tools, preloading  # noqa: E402
 from process import Command  # noqa: E402
 from waiting import TIMEOUT, wait_until  # noqa: E402
 
@@ -64,6 +67,12 @@ def check_that_ports_are_free():
         socket.create_server(("127.0.0.1", port)).close()  # fails if another program listens there
 
 
+def now_of(cmq):
+    """Returns the time on the nodes' wall clock, which may be faked."""
+    offset = cmq.environment.get("FAKED_CLOCK")
+    return int(time.time()) + (int(os.readlink(offset)) if offset else 0)
+
+
 class Cluster:
     """The nodes in the home directory of `cmq`, on their fixed ports."""
 
@@ -74,9 +83,7 @@ class Cluster:
         cmq.environment.update(CMQ_ELECTION_TIMEOUT="1s", CMQ_TIMEOUT=f"{TIMEOUT}s")
 
     def now(self):
-        """Returns the time on the nodes' wall clock, which may be faked."""
-        offset = self.cmq.environment.get("FAKED_CLOCK")
-        return int(time.time()) + (int(os.readlink(offset)) if offset else 0)
+        return now_of(self.cmq)
 
     def start(self, *names, options=()):
         for name in names:
@@ -263,6 +270,23 @@ def set_clock(cmq, seconds):
     cmq.environment.update(FAKED_CLOCK=str(offset))
 
 
+def extract_batches(cmq):
+    """Makes the home directory that of run_batches.py, at the time of the archive. Returns expected.json."""
+    check_that_ports_are_free()
+    expected = extract(cmq, "b6b660ed-batches")
+    run_batches.move_home(cmq, expected["home"])
+    cmq.environment.update(preloading("faked_clock", cmq.home))
+    set_clock(cmq, expected["time"])
+    return expected
+
+
+def show_batches(cmq):
+    broker = Broker(cmq, "--dev", dev=False).ready()
+    shown = run_batches.show(cmq, Client(broker.ports["http"], broker.key, lambda: now_of(cmq)))
+    broker.stop()
+    return shown
+
+
 def record(cmq, version, kept):
     """Returns the release's answers about a copy of the nodes, and makes a backup of that copy."""
     cluster = Cluster(cmq)
@@ -287,6 +311,12 @@ def record_waiting(cmq):
     return {"delivered": delivered}
 
 
+def pack(archive, home, names, expected):
+    (home / "expected.json").write_text(json.dumps(expected, indent=1))
+    tar("--create", "--xz", "--sparse", "--hole-detection=raw", "--sort=name", "--owner=0", "--group=0",
+        "--file", archive, "--directory", home, *names, "expected.json")
+
+
 def write(binary, archive):
     is_waiting = "-waiting" in archive.name
     with Command(binary) as cmq, Command(binary) as copy:
@@ -304,10 +334,19 @@ def write(binary, archive):
         if (copy.home / "backups").exists():
             shutil.move(copy.home / "backups", home)
         expected = {"time": written, "format": version, "kept": kept, **answers}
-        (home / "expected.json").write_text(json.dumps(expected, indent=1))
-        names = [name for name in (*NODES, "backups", "expected.json") if (home / name).exists()]
-        tar("--create", "--xz", "--sparse", "--hole-detection=raw", "--sort=name", "--owner=0", "--group=0",
-            "--file", archive, "--directory", home, *names)
+        pack(archive, home, [name for name in (*NODES, "backups") if (home / name).exists()], expected)
+
+
+def write_batches(binary, archive):
+    with Command(binary) as cmq, Command(binary) as copy:
+        started = run_batches.fill(cmq)
+        shutil.rmtree(cmq.home / run_batches.DATA / "log/pool", ignore_errors=True)  # spare files
+        shutil.copytree(cmq.home, copy.home, dirs_exist_ok=True)
+        run_batches.move_home(copy, str(cmq.home))
+        shown = show_batches(copy)
+        batches = {ticket: run_batches.summary_of(ticket, shown[ticket], started[ticket]) for ticket in shown}
+        expected = {"time": int(time.time()) + 1, "home": str(cmq.home), "batches": batches, "shown": shown}
+        pack(archive, cmq.home, run_batches.FILES, expected)
 
 
 def main(binary, release):
@@ -316,7 +355,8 @@ def main(binary, release):
         os.execv(OWN_NETWORK, [OWN_NETWORK, sys.executable, "-B", *sys.argv])
     check_that_ports_are_free()
     os.umask(0o022)  # The broker refuses directories that a group may write.
-    write(binary, HERE / f"{release}.tar.xz")
+    writer = write_batches if release.endswith("-batches") else write
+    writer(binary, HERE / f"{release}.tar.xz")
 
 
 if __name__ == "__main__":

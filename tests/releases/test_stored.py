@@ -26,11 +26,12 @@ from pathlib import Path
 import pytest
 
 import objects
+import run_batches
 import waiting_messages
 from brokers import Client
 from needs import need, preloading
-from stored import (HERE, NODES, RECORDING, Cluster, check_that_ports_are_free, extract, name_of, nodes_of, port_of,
-                    set_clock)
+from stored import (HERE, NODES, RECORDING, Cluster, check_that_ports_are_free, extract, extract_batches, name_of,
+                    nodes_of, port_of, set_clock, show_batches)
 from waiting import wait_until
 
 RELEASES = (HERE / "releases.txt").read_text().split()
@@ -297,7 +298,7 @@ def check(cmq, archive, steps):
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_what_a_release_stored_opens_whole(cmq, release):
-    assert len(RELEASES) >= 8
+    assert len(RELEASES) >= 9
     need(Path("/usr/share/zoneinfo/Europe").exists(), "tzdata")
     check(cmq, release, [compare_nodes, compare_backup, compare_alone])
 
@@ -305,3 +306,15 @@ def test_what_a_release_stored_opens_whole(cmq, release):
 def test_every_message_that_63365e8a_would_deliver_arrives_after_an_upgrade_or_a_restore(cmq):
     """Messages of every kind wait for a full or missing queue. All obstacles are removed, and all queues consumed."""
     check(cmq, "63365e8a-waiting", [compare_waiting, compare_waiting_in_backup])
+
+
+def test_the_batches_that_cmq_run_of_b6b660ed_left_in_a_broker_open_whole(cmq):
+    begun = time.monotonic()
+    expected = extract_batches(cmq)
+    cmq("verify", run_batches.DATA)
+    for name in ("at the first start", "after a restart"):
+        shown = show_batches(cmq)
+        problems = list(differences(expected["shown"], shown, name, time.monotonic() - begun + RECORDING))
+        assert not problems, "\n".join(problems)
+    states = {ticket: {job["state"] for job in batch["jobs"]} for ticket, batch in expected["batches"].items()}
+    assert states == {"ended": {"succeeded", "failed"}, "killed": {"succeeded", "failed", "begun", "waiting"}}
