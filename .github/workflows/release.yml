@@ -1,4 +1,4 @@
-# Builds and tests the packages for both architectures when a tag such as v0.8.0 is pushed, and publishes them.
+# Builds and tests the packages for both architectures when a tag such as v0.9.0 is pushed, and publishes them.
 #
 # The image is pushed only if the repository has the variable IMAGE, the image's full name without a tag
 # (REGISTRY/OWNER/cmq). The secrets REGISTRY_USER and REGISTRY_PASSWORD default to this workflow's own token, which

@@ -1,7 +1,7 @@
 # A development broker beside an application: docker compose up
 services:
   cmq:
-    image: ${CMQ_IMAGE:-localhost/cmq:0.8.0}
+    image: ${CMQ_IMAGE:-localhost/cmq:0.9.0}
     environment:
       CMQ_DEV: "true"
       CMQ_LISTEN: 0.0.0.0
@@ -21,7 +21,7 @@ services:
 
   app:
     # Replace the image and the command with those of your application.
-    image: ${CMQ_IMAGE:-localhost/cmq:0.8.0}
+    image: ${CMQ_IMAGE:-localhost/cmq:0.9.0}
     command: [sh, -c, "cmq send orders hello && cmq receive orders"]
     environment:
       # For the cmq command:

@@ -1,6 +1,6 @@
 # The image of `make package`, for the architecture of the container engine. In the root of a clone:
 #
-#     docker build -f src/packaging/Dockerfile -t localhost/cmq:0.8.0 .
+#     docker build -f src/packaging/Dockerfile -t localhost/cmq:0.9.0 .
 
 FROM debian:12 AS build
 WORKDIR /cmq
@@ -25,5 +25,5 @@ VOLUME /var/lib/cmq
 EXPOSE 7800/tcp
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --start-period=60s CMD ["cmq", "health"]
-LABEL org.opencontainers.image.title=cmq org.opencontainers.image.version=0.8.0
+LABEL org.opencontainers.image.title=cmq org.opencontainers.image.version=0.9.0
 CMD ["cmq-start"]

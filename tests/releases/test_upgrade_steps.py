@@ -88,9 +88,9 @@ def test_the_commands_work_on_what_the_release_stored(cmq, release):
     cmq.environment["PATH"] = f"{cmq.home / 'bin'}:{cmq.environment['PATH']}"
     cluster = Cluster(cmq)
     cluster.start(*nodes_of(stored["format"]))
-    cluster.await_newest_format()
-    log = cluster.nodes["node1"].log
-    wait_until("the old limits are logged", lambda: re.search(r"old_limits queues=[1-9]", log.read_text()))
+    if cluster.await_newest_format() > stored["format"]:
+        log = cluster.nodes["node1"].log
+        wait_until("the old limits are logged", lambda: re.search(r"old_limits queues=[1-9]", log.read_text()))
 
     for script in scripts_of(SECTIONS[release]):
         cmq.execute("sh", "-ec", script)

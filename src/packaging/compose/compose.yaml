@@ -1,6 +1,6 @@
 # Three nodes that form a cluster by themselves: docker compose up --detach
 x-node: &node
-  image: &image ${CMQ_IMAGE:-localhost/cmq:0.8.0}
+  image: &image ${CMQ_IMAGE:-localhost/cmq:0.9.0}
   environment:
     CMQ_CONFIG: /etc/cmq/cmq.yaml
   restart: unless-stopped

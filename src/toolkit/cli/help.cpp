@@ -182,6 +182,6 @@ std::string overview(Color color) {
            section("Commands (details: cmq COMMAND --help; full list: cmq help all)", rows, color);
 }
 
-std::string_view version() { return "0.8.0"; }
+std::string_view version() { return "0.9.0"; }
 
 }  // namespace cmq::cmd

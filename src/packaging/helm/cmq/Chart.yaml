@@ -2,6 +2,6 @@ apiVersion: v2
 name: cmq
 description: A cmq cluster that forms by itself. See the chart's README.md.
 type: application
-version: 0.8.0
-appVersion: 0.8.0
+version: 0.9.0
+appVersion: 0.9.0
 kubeVersion: ">=1.23.0-0"
