@@ -258,7 +258,7 @@ std::string caught(Planted planted) {
 TEST_SUITE("simulation") {
     TEST_CASE("identical nodes form one cluster, whatever fails on the way") {
         std::size_t stories = 0, foundings = 0, joins_after_wipe = 0;
-        simulation::for_seeds(150, [&](std::uint64_t seed) {
+        simulation::for_seeds(simulation::sample_of(150), [&](std::uint64_t seed) {
             BootstrapStory story(seed, Planted::none);
             const auto broken = story.run();
             REQUIRE_MESSAGE(!broken, "SEED=" << seed << ": " << broken.value_or(""));

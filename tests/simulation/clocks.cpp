@@ -65,7 +65,7 @@ struct Story {
 
 TEST_SUITE("simulation") {
     SCENARIO("clocks that jump and return cost no message, whoever starts meanwhile") {
-        for_seeds(12, [](std::uint64_t seed) {
+        for_seeds(sample_of(12), [](std::uint64_t seed) {
             const auto problem = Story(seed, {}).tell();
             CHECK_MESSAGE(!problem, "SEED=" << seed << ": " << problem.value_or(""));
         });

@@ -7,6 +7,7 @@
 
 #include "tests/simulation/cluster.h"
 #include "tests/simulation/long_polls.h"
+#include "tests/simulation/settings.h"
 
 using namespace cmq;
 using namespace cmq::simulation;
@@ -123,7 +124,7 @@ void damage(support::Disk& disk, std::string_view text) {
 TEST_SUITE("simulation") {
     SCENARIO("a receive that waits outlives every leader, and ends when its own time is up") {
         LongPolls::Counts sum;
-        for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+        for (std::uint64_t seed = 1; seed <= sample_of(20); ++seed) {
             const auto waited = wait_through_changes(seed);
             CHECK_MESSAGE(!waited.problem, "seed " << seed << ": " << waited.problem.value_or(""));
             sum.received += waited.counts.received;
@@ -134,9 +135,9 @@ TEST_SUITE("simulation") {
         MESSAGE(sum.received << " got a message, " << sum.empty << " none; outlived a hand-over "
                              << sum.outlived[0] << ", kill " << sum.outlived[1] << ", power cut "
                              << sum.outlived[2] << ", partition " << sum.outlived[3]);
-        CHECK(sum.received >= 100);
-        CHECK(sum.empty >= 100);
-        for (const auto outlived : sum.outlived) CHECK(outlived >= 50);
+        CHECK(sum.received >= sample_of(100));
+        CHECK(sum.empty >= sample_of(100));
+        for (const auto outlived : sum.outlived) CHECK(outlived >= sample_of(50));
         THEN("one that waits its whole time again at each leader is noticed (planted)") {
             CHECK(wait_through_changes(1, {.engine = engine::Planted::polls_begin_anew}).problem);
         }

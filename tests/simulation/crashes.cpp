@@ -44,19 +44,20 @@ Counts tell(Story::Faults faults, std::uint64_t seeds, std::uint64_t first) {
 
 TEST_SUITE("simulation") {
     SCENARIO("nothing acknowledged is lost by kills and power cuts") {
-        const auto counts = tell({}, setting("SEEDS", 60), 1);
+        const auto counts = tell({}, setting("SEEDS", sample_of(60)), 1);
         CHECK(counts.sent > 0);
         CHECK(counts.deleted > 0);
         CHECK(counts.flushes > 0);
     }
 
     SCENARIO("nothing acknowledged is lost when a call of the disk fails") {
-        tell({.power_cuts = true, .kills = true, .io_errors = true}, setting("SEEDS", 60), 10'001);
+        tell({.power_cuts = true, .kills = true, .io_errors = true},
+             setting("SEEDS", sample_of(60)), 10'001);
     }
 
     SCENARIO("whatever is damaged, repair names what is lost, and the broker starts") {
         std::map<std::string, std::uint64_t> repairs;
-        const auto seeds = setting("SEEDS", 40);
+        const auto seeds = setting("SEEDS", sample_of(40));
         const auto only = setting("SEED", 0);
         for (std::uint64_t seed = 20'001; seed < 20'001 + seeds; ++seed) {
             if (only != 0 && seed != only) continue;

@@ -522,13 +522,15 @@ std::set<Route> troubled_routes() {
 TEST_SUITE("simulation") {
     SCENARIO("with the defaults of the commands, years of troubles drop no acknowledged message") {
         Findings findings;
-        simulation::for_seeds(3, [&findings](std::uint64_t seed) {
+        std::uint64_t seeds = 0;
+        simulation::for_seeds(simulation::sample_of(3), [&](std::uint64_t seed) {
             CAPTURE(seed);
+            ++seeds;
             Years(seed, defaults_of_commands(), findings).live();
             REQUIRE(findings.dropped == 0);
             for (const auto& route : findings.lossy) FAIL("messages are lost: ", route);
         });
-        if (simulation::setting("SEED", 0) != 0) return;  // One seed may lack a trouble.
+        if (seeds < 3) return;  // Fewer seeds may lack a trouble.
         for (const std::string event :
              {"outage", "restart", "queue paused", "subscription paused", "backlog full",
               "target full", "target missing", "remote target full", "remote target missing",

@@ -149,7 +149,7 @@ TEST_SUITE("simulation") {
     }
 
     SCENARIO("with no command but joins, thirteen nodes come to hold twice what fits on one") {
-        for_seeds(2, [](std::uint64_t seed) {
+        for_seeds(sample_of(2), [](std::uint64_t seed) {
             CAPTURE(seed);
             Fleet fleet(seed, {.nodes = 3, .customers = false, .disk_bytes = small_disk_bytes});
             REQUIRE_MESSAGE(fleet.grow(), fleet.problem().value_or(""));

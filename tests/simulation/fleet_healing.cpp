@@ -134,7 +134,7 @@ void heal_with_interruption(std::uint64_t seed, Stage stage, Strike strike) {
 
 TEST_SUITE("simulation") {
     SCENARIO("a fleet restores three replicas, however each stage of that is interrupted") {
-        for_seeds(2, [](std::uint64_t seed) {
+        for_seeds(sample_of(2), [](std::uint64_t seed) {
             auto each = seed * 101;
             for (const auto stage : {Stage::borrowed, Stage::learning, Stage::leaving,
                                      Stage::released, Stage::renewing})
@@ -292,7 +292,7 @@ TEST_SUITE("simulation") {
     }
 
     SCENARIO("a fleet that heals under every trouble keeps its promises to its customers") {
-        for_seeds(4, [](std::uint64_t seed) {
+        for_seeds(sample_of(4), [](std::uint64_t seed) {
             CAPTURE(seed);
             Fleet fleet(seed, {.nodes = 5, .troubles = true, .forgets = seed % 4 == 0});
             prepare(fleet, 10);

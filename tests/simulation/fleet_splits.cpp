@@ -222,7 +222,7 @@ struct Prober {
 TEST_SUITE("simulation") {
     SCENARIO("a split survives a crash or a partition at every stage") {
         // Five seeds in a row try each kind of strike at each stage.
-        for_seeds(kinds_of_strikes, [](std::uint64_t seed) {
+        for_seeds(sample_of(kinds_of_strikes), [](std::uint64_t seed) {
             CAPTURE(seed);
             Fleet fleet(seed, {.nodes = 6, .forgets = seed % 2 == 0});
             REQUIRE_MESSAGE(fleet.grow(), fleet.problem().value_or(""));
@@ -245,7 +245,7 @@ TEST_SUITE("simulation") {
     }
 
     SCENARIO("a fleet that splits twice under every trouble keeps its promises to its customers") {
-        for_seeds(4, [](std::uint64_t seed) {
+        for_seeds(sample_of(4), [](std::uint64_t seed) {
             CAPTURE(seed);
             Fleet fleet(seed, {.nodes = 9, .forgets = seed % 2 == 0});
             REQUIRE_MESSAGE(fleet.grow(), fleet.problem().value_or(""));

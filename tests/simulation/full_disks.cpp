@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "tests/simulation/cluster.h"
+#include "tests/simulation/settings.h"
 #include "tests/simulation/story.h"
 
 using namespace cmq;
@@ -107,7 +108,7 @@ private:
 Seen at_every_call(bool grows) {
     Seen seen;
     bool reached = true;
-    for (std::uint64_t call = 1; reached; ++call) {
+    for (std::uint64_t call = 1; reached; call += sample_step()) {
         FullOnce once(call, grows);
         const auto problem = once.run(seen);
         CHECK_MESSAGE(!problem, "full from call " << call << " on: " << problem.value_or(""));
@@ -167,9 +168,9 @@ TEST_SUITE("simulation") {
             const auto seen = at_every_call(grows);
             MESSAGE(seen.reached << " calls; low " << seen.low << " times, the log waited "
                                  << seen.log_waited << " times");
-            CHECK(seen.reached > 500);
-            CHECK(seen.low > 300);
-            CHECK(seen.log_waited > 50);
+            CHECK(seen.reached > sample_of(500));
+            CHECK(seen.low > sample_of(300));
+            CHECK(seen.log_waited > sample_of(50));
         }
     }
 
@@ -205,7 +206,7 @@ TEST_SUITE("simulation") {
     }
 
     SCENARIO("disks with a floor fill up among other troubles") {
-        for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+        for (std::uint64_t seed = 1; seed <= sample_of(3); ++seed) {
             const auto problem = Cluster(seed, {.disk_floor_bytes = 32 << 10}).run(120s);
             CHECK_MESSAGE(!problem, "seed " << seed << ": " << problem.value_or(""));
         }
@@ -249,7 +250,7 @@ TEST_SUITE("simulation") {
 
     SCENARIO("one node's disk is full from any call on: the others serve, and it returns") {
         Cramped cluster;
-        for (std::uint64_t call = 1; call < 80; ++call) {
+        for (std::uint64_t call = 1; call < 80; call += sample_step()) {
             const auto small = call % 2 == 0 ? cluster.follower() : cluster.leader_number();
             REQUIRE(cluster.becomes_full(small, call));
             CHECK(cluster.takes_sends());

@@ -119,7 +119,7 @@ std::string live_through(std::uint64_t seed, Seen& seen) {
 TEST_SUITE("simulation") {
     SCENARIO("the service goes on while members change and a majority is well") {
         const auto only = setting("SEED", 0);
-        const auto seeds = only != 0 ? 1 : setting("SEEDS", usual_seeds);
+        const auto seeds = only != 0 ? 1 : setting("SEEDS", sample_of(usual_seeds));
         Seen seen;
         for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
             const auto chosen = only != 0 ? only : seed;

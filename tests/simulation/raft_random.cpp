@@ -36,7 +36,7 @@ RaftGroup::Counts operator+(RaftGroup::Counts sum, const RaftGroup::Counts& one)
 TEST_SUITE("simulation/raft") {
     SCENARIO("a leader is elected although a vote takes longer to be written than an election") {
         std::chrono::milliseconds longest{0};
-        for_seeds(300, [&](std::uint64_t seed) {
+        for_seeds(sample_of(300), [&](std::uint64_t seed) {
             RaftGroup group(seed, 3, 3, {});
             const auto leader = [&] { return std::ranges::find_if(group.nodes, &RaftNode::leads); };
             const auto await_leader = [&](std::chrono::seconds patience) {
@@ -60,7 +60,7 @@ TEST_SUITE("simulation/raft") {
     SCENARIO("a group of nodes keeps every promise through whatever happens") {
         RaftGroup::Counts sum;
         std::uint64_t seeds = 0;
-        for_seeds(4'000, [&](std::uint64_t seed) {
+        for_seeds(sample_of(4'000), [&](std::uint64_t seed) {
             RaftStory story(seed);
             const auto problem = story.run(story_time);
             CHECK_MESSAGE(!problem, "SEED=" << seed << ": " << problem.value_or("") << "; it drew"
@@ -86,7 +86,7 @@ TEST_SUITE("simulation/raft") {
 
     SCENARIO("and in whatever order things happen") {
         RaftWalk::Counts sum;
-        for_seeds(20'000, [&](std::uint64_t seed) {
+        for_seeds(sample_of(20'000), [&](std::uint64_t seed) {
             RaftWalk walk(seed);
             const auto problem = walk.run(walk_steps);
             CHECK_MESSAGE(!problem, "SEED=" << seed << ": " << problem.value_or(""));
@@ -103,7 +103,7 @@ TEST_SUITE("simulation/raft") {
 
     SCENARIO("and when two stand in every term") {
         std::uint64_t elections = 0;
-        for_seeds(2'000, [&](std::uint64_t seed) {
+        for_seeds(sample_of(2'000), [&](std::uint64_t seed) {
             RaftWalk walk(seed, {}, RaftPath::rivals);
             const auto problem = walk.run(walk_steps);
             CHECK_MESSAGE(!problem, "SEED=" << seed << ": " << problem.value_or(""));

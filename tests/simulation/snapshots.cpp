@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "tests/simulation/cluster.h"
+#include "tests/simulation/settings.h"
 
 using namespace cmq;
 using namespace cmq::simulation;
@@ -181,7 +182,7 @@ TEST_SUITE("simulation") {
             return calls;
         };
         const auto calls = calls_until_complete({});
-        for (std::uint64_t call = 0; call < calls; call += 1 + call / 8) {
+        for (std::uint64_t call = 0; call < calls; call += sample_step() * (1 + call / 8)) {
             CAPTURE(call);
             calls_until_complete(call);
         }

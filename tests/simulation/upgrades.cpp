@@ -160,7 +160,7 @@ TEST_SUITE("simulation") {
     }
 
     SCENARIO("releases come and go in a cluster in all its troubles") {
-        for_seeds(8, [](std::uint64_t seed) {
+        for_seeds(sample_of(8), [](std::uint64_t seed) {
             const auto problem = come_and_go(seed, engine::Planted::none);
             CHECK_MESSAGE(!problem, "SEED=" << seed << ": " << problem.value_or(""));
         });
