@@ -29,6 +29,7 @@ def test_costly_requests_without_a_valid_signature_are_refused_each_for_its_own_
     assert "ok    a header signed" in run_script("unauthenticated.py", broker)
 
 
+@pytest.mark.long("crowds")
 def test_a_million_messages_and_10000_queues_reach_the_limits_of_the_error_table(broker):
     assert "ok    each row" in run_script("errors.py", broker)
 

@@ -27,7 +27,7 @@ from waiting import TIMEOUT, attempts
 SIDES = ("near", "far")
 QUEUES = [f"{side}-{number}" for side in SIDES for number in range(3)]
 SUBSCRIPTIONS = [f"{side}-topic.{name}" for side in SIDES for name in "ab"]
-SEEDS, OPERATIONS = 6, 60
+SEEDS, SAMPLED_SEEDS, OPERATIONS = 6, 2, 60
 HOUR, DAY, FOREVER = 3600, 86400, 2147483647
 UNLIMITED = 1_000_000
 RETRY_PAUSE = 15  # seconds within which one broker tries a full or missing target again
@@ -437,12 +437,14 @@ class Run:
 
 
 @pytest.mark.parametrize("cluster", [6], indirect=True, ids=["six nodes"])
-def test_random_operations_give_the_same_results_on_one_broker_and_across_shards(cmq, cluster):
+@pytest.mark.parametrize("count", [SAMPLED_SEEDS, pytest.param(SEEDS, marks=pytest.mark.long("differential"))],
+                         ids=["sample", "whole"])
+def test_random_operations_give_the_same_results_on_one_broker_and_across_shards(cmq, cluster, count):
     alone = Broker(cmq, variables=STEADY_TIMERS).ready()
     cluster.split(1, "--topic", "far-topic", *(f"--queue={name}" for name in QUEUES if name.startswith("far")))
     apis = [Api(node.address(), *node.key) for node in (alone, cluster.nodes[0])]
     is_replay = "SEED" in os.environ
-    seeds = [int(os.environ["SEED"])] if is_replay else range(int(os.environ.get("SEEDS", SEEDS)))
+    seeds = [int(os.environ["SEED"])] if is_replay else range(int(os.environ.get("SEEDS", count)))
     seen = Counter()
     for seed in seeds:
         run = Run(seed, *apis, seen)

@@ -2,6 +2,8 @@
 
 A row has the keys of its condition, and the change that turns a sound run into one that violates it. A sound run sends
 three paid orders in sequence, each with its own id.
+
+A single condition runs in all four modes. A pair runs in one of them, and in the others only in `make test-long`.
 """
 
 import itertools
@@ -41,6 +43,11 @@ UNRELATED = [{"tag", "binding_key"}, {"none", "within"}, {"none", "topic"}, {"no
              *({"advance", row} for row in ("topic", "tag", "binding_key"))]
 PAIRED = [row for row in ROWS if row != "order_per"]  # That only refines order_by.
 CASES = [(row,) for row in ROWS] + [pair for pair in itertools.combinations(PAIRED, 2) if set(pair) not in UNRELATED]
+MODES = {"options-plain": (False, False), "options-strict": (False, True),
+         "file-plain": (True, False), "file-strict": (True, True)}
+CELLS = [pytest.param(rows, *MODES[mode], id=f"{'+'.join(rows)}-{mode}",
+                      marks=() if len(rows) == 1 or mode == sampled else pytest.mark.long("expect"))
+         for rows, sampled in zip(CASES, itertools.cycle(MODES)) for mode in MODES]
 
 
 def keys_of(rows):
@@ -111,9 +118,7 @@ def status_of(cmq, keys, in_file, is_strict, **changes):
 
 
 @pytest.mark.concurrent(at_most=4)
-@pytest.mark.parametrize("is_strict", [False, True], ids=["plain", "strict"])
-@pytest.mark.parametrize("in_file", [False, True], ids=["options", "file"])
-@pytest.mark.parametrize("rows", CASES, ids="+".join)
+@pytest.mark.parametrize("rows, in_file, is_strict", CELLS)
 def test_a_sound_run_passes_and_each_violation_fails(rows, in_file, is_strict):
     with Command() as cmq:
         Broker(cmq).use()
