@@ -1,5 +1,7 @@
 """tests/tidy/lint.py, which runs the linters on new files, fails when it should."""
 
+import re
+import runpy
 import shutil
 import sys
 from pathlib import Path
@@ -90,6 +92,24 @@ def test_a_pass_is_cached_until_an_included_file_changes(project):
     project.write("new.h", INTEGER_DIVISION)
     for _ in range(2):
         assert "bugprone-integer-division" in lint(project, status=1)
+
+
+def test_the_files_of_a_release_are_checked_only_if_they_or_the_linter_differ(project):
+    clang_tidy = runpy.run_path(str(ROOT / "tests/tidy/lint.py"))["CLANG_TIDY"]
+    version = re.search(r"version (\S+)", project.execute(clang_tidy, "--version").stdout)[1]
+    project.write("released.h", INTEGER_DIVISION)
+    for tag, installed in {"older": "1.0.0", "release": version}.items():
+        project.write("third_party/clang_tidy.sh", f"install clang-tools={installed}\n")
+        commit(project)
+        git(project, "tag", tag)
+    project.write("new.cpp", CLEAN)
+    assert "ok new.cpp" in lint(project, LINT_RELEASE="release")
+    for release in ("", "older"):
+        assert "FAIL released.h" in lint(project, status=1, LINT_RELEASE=release)
+    for name in ("released.h", ".clang-tidy"):
+        project.write(name, (project.directory / name).read_text() + "\n")
+        assert "FAIL released.h" in lint(project, status=1, LINT_RELEASE="release")
+        git(project, "checkout", name)
 
 
 def test_only_the_analyzer_is_dropped_for_time(project):

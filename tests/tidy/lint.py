@@ -8,6 +8,9 @@ checked together: those of each list in LINT_UNITS ("a.cpp b.cpp:c.cpp d.cpp"), 
 clang-analyzer-* checks one file after another, those changed last first, and starts on no more once the run has taken
 LINT_SECONDS (default: 600). LINT_ANALYZE limits it to the files that match one of some patterns, such as
 "src/daemon/raft/* cmd/*".
+
+LINT_RELEASE names a commit whose files have passed. clang-tidy then checks only the files that differ from it, unless
+that commit has another .clang-tidy or installs another version.
 """
 
 import fnmatch
@@ -27,6 +30,7 @@ CORES = len(os.sched_getaffinity(0))
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 NODE_MODULES = ROOT / "build/npm/node_modules"
+INSTALLER = "third_party/clang_tidy.sh"
 
 
 def llvm_program(name):
@@ -60,6 +64,18 @@ def new_files(baseline):
             old.update(target)
     present = git("ls-files", "--cached", "--others", "--exclude-standard")
     return sorted(file for file in set(present) - old if Path(file).is_file())
+
+
+def passed_in(release: str) -> set[str]:
+    """Returns the files that are as in `release`; or none, if this clang-tidy is not set up as that of the release."""
+    files = set(git("ls-tree", "-r", "--name-only", release))
+    unchanged = files - set(git("diff", "--name-only", "--no-renames", release, "--"))
+    installer = output_of("git", "show", f"{release}:{INSTALLER}") if INSTALLER in files else ""
+    version = re.search(r"version ([\d.]+)", output_of(CLANG_TIDY, "--version"))[1]
+    if ".clang-tidy" in unchanged and f"clang-tools={version}" in installer.split():
+        return unchanged
+    print(f"lint: checking all new files, as {release} has another version or other settings of clang-tidy", flush=True)
+    return set()
 
 
 def latest_first(files):
@@ -194,6 +210,7 @@ def passes(command, files):
 
 def main(baseline, *flags):
     files = new_files(baseline)
+    passed = passed_in(os.environ["LINT_RELEASE"]) if os.environ.get("LINT_RELEASE") else set()
 
     def ending_in(*suffixes):
         return [file for file in files if file.endswith(suffixes)]
@@ -204,7 +221,7 @@ def main(baseline, *flags):
         passes(["flake8", "--max-line-length=120"], ending_in(".py")),
         passes(eslint, ending_in(".js", ".mjs", ".cjs")),
         passes([NODE_MODULES / ".bin/tsc", "--project"], [HERE / "tsconfig.json"] if has_console else []),
-        ClangTidy(ending_in(".cpp", ".h"), flags).run(),
+        ClangTidy([file for file in ending_in(".cpp", ".h") if file not in passed], flags).run(),
     ]
     return 0 if all(results) else 1
 
