@@ -55,12 +55,13 @@ demo: all
 demo-cluster: $(BUILD)/cmq
 	@tests/demo/three_nodes.sh $<
 test: all $(brokers)
-	+@HOURS=$${HOURS:-1} $(run_tests) --make $(if $(SUITE),,--only '$(first_files)' --rest 'make test-all') tests $(stages)
+	+@HOURS=$${HOURS:-1} $(run_tests) --make $(if $(SUITE),,--only '$(strip $(whole_files) $(some_cases))') tests $(stages)
+	@$(if $(SUITE),,echo 'These were the files of $(test_list); `make test-all` also runs the others.')
 test-rest:
 	@$(MAKE) FLAVOUR=quick BUILD=build/quick build/quick/test-objects
 	@$(MAKE) all $(BUILD)/cmq_previous $(BUILD)/test-rest
 	+@HOURS=$${HOURS:-1} TEST_EXCLUDE="$$TEST_EXCLUDE $(exhaustive_files)" \
-	    $(run_tests) --without '$(first_files)' tests $(BUILD)/test-rest
+	    $(run_tests) --without '$(listed)' tests $(BUILD)/test-rest
 test-flavour: all $(brokers) $(BUILD)/cmq_test
 	+@TEST_TIMEOUT=$${TEST_TIMEOUT:-14400} $(run_tests) tests $(BUILD)/cmq_test
 test-console test-console-short: $(BUILD)/cmq
@@ -90,7 +91,7 @@ only: $(BUILD)/cmq | $(libraries).test
 	+set -f; $(for_tests) $(own_network) $(pytest) $(pytest_files) $(FILES) $(ARGS)
 else
 # The helpers of the test files are found, unless FILES names some.
-helpers := $(if $(FILES),$(if $(shell grep -L '^TEST_SUITE' $(FILES)),,$(call helpers_in,$(shell src/make/test_folders.sh $(FILES)))))
+helpers := $(if $(FILES),$(if $(shell grep -L '^TEST_SUITE' $(FILES)),,$(call helpers_of,$(FILES))))
 only: $(if $(FILES),$(SRC) $(call tests_in,support) $(helpers) $(single) | $(BUILD)/cmq)
 	$(if $(FILES),,$(error name the test files: make only FILES=tests/cli/messages/expect.cpp))
 	$(say) link $(BUILD)/only

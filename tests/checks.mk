@@ -23,7 +23,7 @@ test-arm64:
 	+@$(MAKE) all
 	+@$(MAKE) CROSS=arm64 MODULES="base store log" all $(BUILD)-arm64/unit
 	+@tests/arm64.sh $(BUILD)/cmq $(BUILD)-arm64
-asan tsan:
+asan tsan: deps
 	+@tests/sanitize.sh $@
 soak: $(BUILD)/cmq_test
 	tests/simulation/soak.sh $<

@@ -10,6 +10,7 @@ A case that lacks root or a tool is skipped, and named at the end; with TEST_SKI
 A case that belongs to another run, such as `make chaos`, is named there too, with that command, and never fails.
 TEST_EXCLUDE has patterns of files to leave out. TEST_RESUME names a directory that records the files whose cases have
 all passed; those are not run again.
+The summary names the ten files that took the most CPU time, with that of the processes that they waited for.
 A file that takes more than TEST_TIMEOUT seconds (default: 1800) is killed, and fails with the name of its running case.
 """
 
@@ -65,9 +66,7 @@ FAILURE_LINES_MAX = 200  # of a file's output; the rest is in its log
 
 
 def matches(file, patterns):
-    """The last pattern that fits decides; one that begins with "!" says no."""
-    fitting = [pattern for pattern in patterns if fnmatch.fnmatch(file, pattern.removeprefix("!"))]
-    return bool(fitting) and not fitting[-1].startswith("!")
+    return any(fnmatch.fnmatch(file, pattern) for pattern in patterns)
 
 
 def listing_of(command):
@@ -89,8 +88,10 @@ class Doctest:
         listing = listing_of([*self.words, "--list-test-cases", "--no-skip", "--reporters=xml"])
         return [(case.get("filename"), case.get("name")) for case in ElementTree.fromstring(listing).iter("TestCase")]
 
-    def command(self, file):
-        return [*self.words, f"--source-file={file}"]
+    def command(self, file, chosen=()):
+        """Runs the cases of a file that `chosen` names; or all."""
+        names = ",".join(re.sub(r"[,\\]", "?", name) for name in chosen)  # A comma would end the name.
+        return [*self.words, f"--source-file={file}", *([f"--test-case={names}"] if chosen else [])]
 
 
 class Pytest:
@@ -106,8 +107,8 @@ class Pytest:
         return [(f"{self.directory}/{file}", name) for file, name in re.findall(r"(?m)^(\S+\.py)::(.*)$", listing)
                 if file.startswith(self.suites)]
 
-    def command(self, file):
-        return [*self.words, file]
+    def command(self, file, chosen=()):
+        return [*self.words, *([f"{file}::{name}" for name in chosen] or [file])]
 
 
 def reported(verdict, output):
@@ -137,8 +138,8 @@ def record_of(name):
 class File:
     """The cases of one source file, and the process that runs them."""
 
-    def __init__(self, harness, name, cases):
-        self.command = harness.command(name)
+    def __init__(self, harness, name, cases, chosen=()):
+        self.command = harness.command(name, chosen)
         self.name = name
         self.cases = cases
         self.log = harness.logs / (name.removeprefix("tests/").replace("/", "-") + ".log")
@@ -209,7 +210,8 @@ class Run:
         self.queued = []
         self.running = []
         self.selected = self.finished = self.passed = self.failed = self.skipped = 0
-        self.unselected = Counter()  # cases, by their folder of tests/
+        self.unused = {pattern for pattern in options.only if "::" in pattern}  # They have fitted no case yet.
+        self.cpu_seconds = Counter()  # by file
         self.failures = []
         self.skips = []
 
@@ -218,9 +220,13 @@ class Run:
         suite = self.options.suite
         folder = f"tests/{suite}" if suite.startswith("cli/") else ""  # The folders of cli are one suite.
         harness = (Pytest if Path(program).is_dir() else Doctest)(program, ["cli" if folder else suite])
-        for name, cases in sorted(Counter(file for file, _ in harness.cases() if file.startswith(folder)).items()):
-            if not matches(name, self.options.only) or matches(name, self.options.without):
-                self.unselected[name.split("/")[1]] += cases
+        listing = [(file, case) for file, case in harness.cases() if file.startswith(folder)]
+        for name, cases in sorted(Counter(file for file, _ in listing).items()):
+            chosen = []
+            if not matches(name, self.options.only):
+                chosen = [case for file, case in listing if file == name and self.is_chosen(file, case)]
+                cases = len(chosen)
+            if not cases or matches(name, self.options.without):
                 continue
             self.selected += 1
             if matches(name, os.environ.get("TEST_EXCLUDE", "").split()):
@@ -228,8 +234,14 @@ class Run:
             elif record_of(name) and record_of(name).exists():
                 print(f"passed earlier: {name}: {cases} cases", flush=True)
             else:
-                self.queued.append(File(harness, name, cases))
+                self.queued.append(File(harness, name, cases, chosen))
         self.queued.sort(key=lambda file: (file.lane == "alone", file.rank, file.name))
+
+    def is_chosen(self, file, case):
+        fitting = {pattern for pattern in self.options.only
+                   if "::" in pattern and fnmatch.fnmatch(f"{file}::{case}", pattern.replace("::", "::*") + "*")}
+        self.unused -= fitting
+        return bool(fitting)
 
     def may_start(self, file):
         if file.lane == "alone":
@@ -255,7 +267,8 @@ class Run:
         file.kill_children()
         cpu_before = cpu_seconds_of_children()
         status = file.process.wait()
-        times = f"{file.seconds():.1f} s ({cpu_seconds_of_children() - cpu_before:.1f} s of CPU)"
+        self.cpu_seconds[file.name] = cpu_seconds_of_children() - cpu_before
+        times = f"{file.seconds():.1f} s ({self.cpu_seconds[file.name]:.1f} s of CPU)"
         self.running.remove(file)
         output = file.log.read_text(errors="replace")
         counts = re.findall(r"^(\d+) passed, \d+ failed(?:, (\d+) skipped)?$", output, re.MULTILINE)
@@ -292,9 +305,9 @@ def parse_options():
     parser.add_argument("programs", nargs="+", metavar="PROGRAM")
     parser.add_argument("--make", action="store_true", help="build each program while the earlier ones' tests run")
     parser.add_argument("--suite", default="", help="only the suites whose names begin with this")
-    parser.add_argument("--only", type=str.split, default="*", metavar="PATTERNS", help="only these files")
+    parser.add_argument("--only", type=str.split, default="*", metavar="PATTERNS",
+                        help="only these files; FILE::PATTERN takes the cases whose names contain PATTERN")
     parser.add_argument("--without", type=str.split, default="", metavar="PATTERNS", help="not these files")
-    parser.add_argument("--rest", metavar="COMMAND", help="say at the end that this command runs the other files")
     return parser.parse_args()
 
 
@@ -309,14 +322,13 @@ def main():
         run.stop()
     if not run.selected:
         sys.exit(f"none of the selected files has a suite that begins with {options.suite!r}")
+    print(f"The files took {run.cpu_seconds.total():.0f} s of CPU. These took the most:")
+    for name, seconds in run.cpu_seconds.most_common(10):
+        print(f"{seconds:8.1f} s  {name}")
     counts = f"{run.passed} passed, {run.failed} failed{and_skipped(run.skipped)}"
-    print(*sorted(run.skips), *run.failures, counts, sep="\n")
-    if options.rest:
-        folders = ", ".join(f"{folder} {cases}" for folder, cases in run.unselected.most_common())
-        print(f"Left to `{options.rest}`: {run.unselected.total()} cases ({folders}).")
-        if run.skipped:
-            print("It also installs more tools, which skipped cases may need.")
-    return 1 if run.failed else 0
+    unused = [f"failed: no case fits {pattern}" for pattern in sorted(run.unused)]
+    print(*sorted(run.skips), *run.failures, *unused, counts, sep="\n")
+    return 1 if run.failed or unused else 0
 
 
 if __name__ == "__main__":

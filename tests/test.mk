@@ -4,23 +4,28 @@ for_tests   := CMQ_BINARY=$(BUILD)/cmq CMQ_PREVIOUS_BINARY=$(BUILD)/cmq_previous
 own_network := tests/support/own_network.sh
 pytest       = $(PYTHON) -B -m pytest -q
 run_tests    = $(for_tests) $(PYTHON) -B tests/run.py $(SUITE:%=--suite %)
-# The files of `make test`, and those that only `make test-long` has time for.
-first_files      = $(shell sed 's/\#.*//' tests/first.txt)
+# The files that only `make test-long` has time for.
 exhaustive_files = tests/simulation/*_planted.cpp tests/simulation/every_call.cpp tests/simulation/raft_orders.cpp
 
-# `make test` has three programs, so that the tests of one run while the next is compiled. Those that mostly wait begin.
-stages := $(addprefix $(BUILD)/test-,commands simulation units)
-$(BUILD)/test-commands:   $(call tests_in,cli api amazon cluster chaos harness releases) $(call helpers_in,unit/net)
-$(BUILD)/test-simulation: $(call tests_in,simulation)
-$(BUILD)/test-units:      $(call tests_in,unit tidy) $(call helpers_in,simulation)
+# `make test` has two programs, so that the tests of one run while the next is compiled. Those that mostly wait begin.
+# With SUITE it has one, with the cases of that folder; or of the folder above, as for simulation/raft.
+stages := $(addprefix $(BUILD)/test-,$(if $(SUITE),suite,commands units))
+suite_folder := $(firstword $(wildcard $(addprefix tests/,$(patsubst %/,%,$(SUITE) $(dir $(SUITE)) .))))
+# Finding the helpers takes a second, so only the make that run.py starts for a program does it.
+ifneq ($(filter $(stages),$(MAKECMDGOALS)),)
+listed_units := $(call under,tests/unit,$(listed_cases))
+$(BUILD)/test-commands: $(filter-out $(listed_units),$(listed_cases)) $(call helpers_of,$(filter-out tests/unit/%,$(filter %.cpp,$(listed))))
+$(BUILD)/test-units:    $(listed_units) $(call helpers_of,$(filter tests/unit/%.cpp,$(listed)))
+$(BUILD)/test-suite:    $(if $(SUITE),$(call under,$(suite_folder:%/.=%),$(TESTS)) $(call helpers_of,$(call sources,$(suite_folder))))
+endif
 $(stages): $(SRC) $(call tests_in,support) $(BUILD)/tests/main.o
 	$(link_all)
-# All tests in one program; and the same from the objects of `make test`, with this flavour of the product.
+# All tests in one program; and those that `make test` leaves out, unoptimized, with this flavour of the product.
 $(BUILD)/cmq_test: $(SRC) $(computing) $(cases)
 	$(link_all)
-$(BUILD)/test-rest: $(SRC) $(patsubst $(BUILD)/%,build/quick/%,$(call helpers_in,simulation) $(computing) $(cases))
+$(BUILD)/test-rest: $(SRC) $(patsubst $(BUILD)/%,build/quick/%,$(filter-out $(listed_cases),$(call helpers_in,simulation) $(computing) $(cases)))
 	$(link_all)
-$(BUILD)/test-objects: $(TESTS)
+$(BUILD)/test-objects: $(filter-out $(listed_cases),$(TESTS))
 
 # The unit tests of MODULES. Unless the product is built in large units, only the modules that modules.txt allows them
 # are compiled and linked.
@@ -48,4 +53,4 @@ $(gcc_checked): $(BUILD)/%.gcc-checked: $(BUILD)/src/daemon/console/files.cpp $(
 	$(say) check $* with g++
 	$(quiet)$(huge_pages) g++ $(CPPFLAGS:-M%=) $(library_flags) $(flags.any) $(flags.gcc) -Wno-shadow -fsyntax-only \
 	    $(less_garbage_collection) $(if $(filter $*.cpp,$(alone)),,$(BUILD)/)$*.cpp
-.PHONY: $(BUILD)/unit $(BUILD)/test-objects $(BUILD)/style.checked $(checked) $(gcc_checked)
+.PHONY: $(BUILD)/unit $(BUILD)/test-suite $(BUILD)/test-objects $(BUILD)/style.checked $(checked) $(gcc_checked)

@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [programs, upgrade, asan, tsan, chaos, amazon, amazon-tools, pipeline, streams, shop, console, simulation, gcc, newest, dockerfile, costs, analyzer]
+        part: [programs, upgrade, asan, tsan, chaos, amazon, amazon-tools, pipeline, streams, shop, expect, differential, crowds, console, simulation, gcc-syntax, gcc, newest, dockerfile, costs, analyzer]
     runs-on: ubuntu-24.04
     container:
       image: debian:12
@@ -31,7 +31,7 @@ jobs:
         if: matrix.part == 'amazon-tools' || matrix.part == 'analyzer' || matrix.part == 'newest'
         with:
           init-shell: none
-      - name: Limit address randomization to what the sanitizers of g++ 12 support
+      - name: Limit address randomization to what the sanitizers of g++ 12 and clang 16 support
         if: endsWith(matrix.part, 'san')
         run: echo 28 >/proc/sys/vm/mmap_rnd_bits
       - run: make test-long PARTS=${{ matrix.part }}

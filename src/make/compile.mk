@@ -2,8 +2,8 @@
 # begins with a precompiled header.
 
 sources = $(shell find $(1) -name '*.cpp' 2>/dev/null)
-# $(call joined,SOURCES[,UNIT])
-joined  = $(patsubst %.cpp,%.o,$(shell src/make/joined.sh $(2:%=--unit %) $(BUILD) $(sort $(1))))
+# $(call joined,SOURCES[,OPTIONS])
+joined  = $(patsubst %.cpp,%.o,$(shell src/make/joined.sh $(2) $(BUILD) $(sort $(1))))
 # $(call under,FOLDERS,OBJECTS)
 under   = $(filter $(1:%=$(BUILD)/%/%),$(2))
 # $(call folders_of,MODULES)
@@ -31,14 +31,14 @@ objects_of = $(foreach file,$(1),$(BUILD)/$(file:.cpp=)$(if $(filter $(file),$(d
 # Large units make a first build short, and folders a rebuild. So with `auto`, a large unit is compiled by folder from
 # the first edit that concerns it on. Without a whole build, the unit tests of single modules need folders, too.
 needs_folders := $(if $(wildcard $(BUILD)/cmq),,$(MODULES))$(filter check-unit-links,$(MAKECMDGOALS))
-UNITS ?= $(if $(and $(is_clang),$(filter release quick,$(FLAVOUR)),$(if $(needs_folders),,all)),auto,folders)
+UNITS ?= $(if $(and $(is_clang),$(filter release quick tsan,$(FLAVOUR)),$(if $(needs_folders),,all)),auto,folders)
 $(if $(filter auto large folders,$(UNITS)),,$(error UNITS is "$(UNITS)"; it must be auto, large or folders))
 is_edited = $(shell src/make/is_edited.sh $(BUILD)/units/$(1) $(sources.$(1)))
 is_large  = $(or $(filter large,$(UNITS)),$(if $(is_edited),,$(filter auto,$(UNITS))))
 define unit_rules
 sources.$(1) := $$(filter $(folders.$(1):%=%/%),$$(unclaimed))
 unclaimed    := $$(filter-out $$(sources.$(1)),$$(unclaimed))
-objects.$(1) := $$(call joined,$$(sources.$(1)),$$(if $$(call is_large,$(1)),units/$(1)))
+objects.$(1) := $$(call joined,$$(sources.$(1)),$$(if $$(call is_large,$(1)),--unit units/$(1)))
 endef
 unclaimed := $(filter-out $(alone) src/make/%,$(call sources,src cmd))
 $(foreach unit,$(units),$(eval $(call unit_rules,$(unit))))
@@ -53,10 +53,20 @@ cold_flags := $(or $(for_size),-O0)
 MAIN := $(call objects_of,cmd/main.cpp)
 SRC  := $(filter-out $(cold) $(MAIN),$(product)) $(cold)
 
-TESTS   := $(BUILD)/tests/main.o $(call joined,$(call sources,$(filter-out tests/fuzz tests/bench tests/previous tests/main.cpp,$(wildcard tests/*))))
+# The files that `make test` runs. Their cases have objects of their own, so that it compiles no other cases.
+test_list   := tests/$(if $(filter tsan,$(FLAVOUR)),tsan,first).txt
+patterns    := $(shell sed 's/\#.*//' $(test_list))
+whole_files := $(filter-out $(wildcard $(patsubst !%,%,$(filter !%,$(patterns)))),$(wildcard $(patterns)))
+some_cases  := $(foreach pattern,$(patterns),$(if $(findstring ::,$(pattern)),$(pattern)))
+listed      := $(sort $(whole_files) $(filter tests/%,$(subst ::, ,$(some_cases))))
+test_folders := $(filter-out tests/fuzz tests/bench tests/previous tests/main.cpp,$(wildcard tests/*))
+TESTS   := $(BUILD)/tests/main.o $(call joined,$(call sources,$(test_folders)),--listed '$(listed)')
+listed_cases := $(foreach object,$(TESTS),$(if $(filter cases_listed%,$(notdir $(object))),$(object)))
 tests_in = $(call under,$(1:%=tests/%),$(TESTS))
 # The objects of these folders that have no cases.
 helpers_in = $(foreach object,$(tests_in),$(if $(filter cases%,$(notdir $(object))),,$(object)))
+# The helpers that these test files need, besides those of tests/support.
+helpers_of = $(call helpers_in,$(shell src/make/test_folders.sh $(1)))
 single  := $(BUILD)/tests/main.o $(call objects_of,$(FILES))
 programs := $(patsubst %.cpp,$(BUILD)/%.o,$(call sources,tests/bench tests/previous) src/make/arc4random.cpp)
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # compiler.sh NAME...: prints the command of the first clang, 16 or newer, that can compile and link a line of C++.
-# Prints nothing if there is none.
+# Prints nothing if there is none. With SANITIZER=thread, it must also have the library of that sanitizer.
 #
 # clang takes the C++ library of the newest GCC on the machine, even if only that GCC's support library is installed.
 # So it is also tried with each of the others.
@@ -10,7 +10,8 @@ trap 'rm -f "$program"' EXIT
 
 print_if_it_works() {
     printf '%s\n' '#include <new>' '#include <version>' 'static_assert(__clang_major__ >= 16 && __cpp_lib_bit_cast);' \
-        'int main() { return !std::get_new_handler(); }' | "$@" -std=c++20 -x c++ - -o "$program" 2>/dev/null || return 0
+        'int main() { return !std::get_new_handler(); }' |
+        "$@" -std=c++20 ${SANITIZER:+"-fsanitize=$SANITIZER"} -x c++ - -o "$program" 2>/dev/null || return 0
     echo "$*"
     exit
 }

@@ -17,10 +17,11 @@ LDFLAGS    += --sysroot=$(sysroot) -Wl,-rpath-link,$(sysroot)/usr/lib/$(triplet)
 endif
 # make does not pass its PATH to $(shell).
 program = $(firstword $(if $(conda),$(wildcard $(conda)/bin/$(1))) $(shell command -v $(1)))
-# clang 16 or newer, which compiles in half the time. The sanitizers, profiles and cross builds are set up for g++.
-new_clang = $(shell src/make/compiler.sh $(if $(conda),$(conda)/bin/clang++,clang++ $$(seq -f clang++-%g 16 30)))
+# clang 16 or newer, which compiles in half the time. ASan, profiles and cross builds are set up for g++.
+new_clang = $(shell SANITIZER=$(if $(filter tsan,$(FLAVOUR)),thread) src/make/compiler.sh \
+    $(if $(conda),$(conda)/bin/clang++,clang++ $$(seq -f clang++-%g 16 30)))
 ifneq ($(filter default undefined,$(origin CXX))$(if $(filter environment,$(origin CXX)),$(conda)$(CROSS)),)
-CXX := $(or $(if $(CROSS),,$(if $(filter release quick,$(FLAVOUR)),$(new_clang))),$(if $(conda),$(conda)/bin/)$(if $(CROSS),$(triplet)-)g++)
+CXX := $(or $(if $(CROSS),,$(if $(filter release quick tsan,$(FLAVOUR)),$(new_clang))),$(if $(conda),$(conda)/bin/)$(if $(CROSS),$(triplet)-)g++)
 endif
 STRIP      ?= $(or $(call program,$(if $(CROSS),$(triplet)-)strip),$(shell $(CXX) -print-prog-name=strip))
 CCACHE     ?= $(call program,ccache)

@@ -1,6 +1,7 @@
 """The SQS and SNS APIs as AWS's own clients see them: each case of cases/ through each driver of drivers.py.
 
-boto3 runs all that it can express. The others run the rest and those of sample.txt, and all in `make test-long`.
+boto3 runs all that it can express, in test_boto3.py. The other clients run the rest and those of sample.txt, and all in
+`make test-long`.
 """
 
 import re
@@ -85,9 +86,9 @@ def cell(name, title):
                         marks=[] if is_quick else pytest.mark.long("amazon"))
 
 
-def cells():
+def cells(*names):
     """Each driver's cells are adjacent, and in one test, so that its broker starts only once."""
-    for name in DRIVERS:
+    for name in names:
         yield from (cell(name, title) for title, case in CASES.items() if name in drivers_of(case))
         if name != "boto3":
             yield cell(name, COVERAGE)
@@ -97,7 +98,8 @@ def test_the_sample_names_only_cases_that_exist():
     assert not LISTED - CASES.keys()
 
 
-@pytest.mark.parametrize("run, title", list(cells()), indirect=["run"], scope="module")
+@pytest.mark.parametrize("run, title", list(cells(*(name for name in DRIVERS if name != "boto3"))),
+                         indirect=["run"], scope="module")
 def test_case(run, title):
     if title == COVERAGE:
         run.coverage()

@@ -1,5 +1,6 @@
 """The build fits the machine, an edit compiles little, and each step of .ci/run can fail it."""
 
+import fnmatch
 import os
 import re
 import shutil
@@ -41,7 +42,7 @@ def checkout(project):
     need_tools("make")
     for folder in ("cmd", "src", "third_party", "tests/unit/raft"):
         shutil.copytree(ROOT / folder, project.directory / folder)
-    for name in ("Makefile", "tests/test.mk", "tests/checks.mk", "tests/main.cpp"):
+    for name in ("Makefile", "tests/test.mk", "tests/checks.mk", "tests/first.txt", "tests/main.cpp"):
         shutil.copy(ROOT / name, project.directory / name)
     project.write_program("clang++", COMPILER)
     return project
@@ -112,6 +113,45 @@ def test_a_large_unit_is_compiled_by_folder_once_it_is_edited(checkout):
     assert compiled(checkout) == ["src/daemon/auth/1"]
 
 
+def cases_in(checkout, *words):
+    """Returns the files of cases that a dry run of make links."""
+    line = re.search(r"(?m)^\S+ .* -o build/\w+/test-\w+$", make(checkout, "--dry-run", *words))[0]
+    units = [checkout.directory / f"{unit}.cpp" for unit in re.findall(r"(\S+/cases\w+)\.o", line)]
+    return {file for unit in units for file in re.findall(r'(?m)^#line 1 "(.*)"$', unit.read_text())}
+
+
+def test_the_first_tests_compile_only_their_own_cases_and_leave_the_others_to_the_rest(checkout):
+    checkout.write("tests/first.txt", "tests/unit/raft/e*  # A comment.\n!tests/unit/raft/entries.cpp\n")
+    raft = {str(file.relative_to(ROOT)) for file in ROOT.glob("tests/unit/raft/*.cpp")}
+    first = cases_in(checkout, "FLAVOUR=quick", "build/quick/test-units")
+    assert first == {"tests/unit/raft/election.cpp"}
+    assert cases_in(checkout, "FLAVOUR=quick", "build/quick/test-rest") == raft - first
+    assert cases_in(checkout, "FLAVOUR=quick", "build/quick/test-suite", "SUITE=unit/raft") == raft
+
+
+def patterns_in(name):
+    return re.sub("#.*", "", (ROOT / "tests" / name).read_text()).split()
+
+
+def test_the_first_tests_have_every_module_and_need_no_tool_of_the_others():
+    patterns = patterns_in("first.txt")
+    files = {pattern: set(ROOT.glob(pattern.lstrip("!"))) for pattern in patterns}
+    assert [pattern for pattern in patterns if not files[pattern]] == []
+    left_out = {file for pattern in patterns if pattern.startswith("!") for file in files[pattern]}
+    listed = set().union(*files.values()) - left_out
+    for module in ROOT.glob("tests/unit/*"):
+        assert any("\nTEST_SUITE" in file.read_text() for file in listed if file.parent == module), module
+    tools = "node|aws|awscli|xdist|promtool|zsh|fish"
+    heavy = rf'need_(npm_packages|root)\(|(need_tools|need_modules|tool)\([^)]*"({tools})"'
+    assert [file for file in listed if re.search(heavy, file.read_text())] == []
+
+
+def test_the_list_for_tsan_names_only_files_and_cases_that_exist():
+    for pattern in patterns_in("tsan.txt"):
+        file, _, case = pattern.partition("::")
+        assert fnmatch.filter((ROOT / file).read_text().splitlines(), f"*{case}*"), pattern
+
+
 def run_ci(project, *steps, failing="nothing"):
     """Returns the exit status, and the arguments of each call of a stand-in for make."""
     project.write_program("make", '#!/bin/sh\necho "called: $*"\n[ "$*" != "$FAILING" ]\n')
@@ -128,6 +168,20 @@ def test_each_command_can_fail_ci_and_only_the_set_up_ends_it(project):
     set_up = {"try", "deps"}
     for call in calls:
         assert run_ci(project, failing=call) == (1, set_up if call in set_up else calls), call
+
+
+def test_ci_counts_the_cpu_time_of_a_command_also_beside_others_and_only_once(project):
+    # The optimized build, which runs beside the first tests, computes for a second; the tests wait for its end.
+    project.write_program("make", """#!/bin/sh
+[ $# != 0 ] || { sh -c 'ulimit -t 1; while :; do :; done'; touch "$BUILT"; }
+[ "$*" != test ] || until [ -e "$BUILT" ]; do sleep 1; done
+""")
+    project.write_program("chrt", '#!/bin/sh\nshift 2\nexec "$@"\n')
+    path = f"{project.directory}:{os.environ['PATH']}"
+    output = project.execute(ROOT / ".ci/run", PATH=path, BUILT=project.directory / "built").stdout
+    seconds = {name: int(time) for time, name in re.findall(r"(?m)^ci: +(\d+) s of CPU: (.*), ", output)}
+    assert seconds["chrt --idle 0 make"] >= 1 and seconds["the whole run"] >= 1
+    assert seconds["make test"] < seconds["chrt --idle 0 make"]
 
 
 def test_the_jobs_of_the_workflow_check_all_that_the_whole_run_does(project):

@@ -2,7 +2,6 @@
 
 import os
 import re
-import runpy
 import sys
 
 import pytest
@@ -16,12 +15,15 @@ TEST_PROGRAM = """#!/bin/sh
 case "$*" in
 *--list-test-cases*)
     echo '<doctest>'
-    for file in $FILES; do echo "<TestCase filename='$file'/><TestCase filename='$file'/>"; done
+    for file in $FILES; do printf "<TestCase filename='$file' name='%s'/>" 'one, first' two; done
     echo '</doctest>' ;;
+*chosen.cpp' --test-case=one? first') echo '1 passed, 0 failed' ;;
+*chosen*) exit 1 ;;
 *fails*) printf 'failed: a promise\\n  fails.cpp:7: 1 == 2\\n1 passed, 1 failed\\n'; exit 1 ;;
 *hangs*) printf 'started: one\\nstarted: an endless case\\n'; exec sleep 600 ;;
 *network*) readlink /proc/self/ns/net >network; echo '2 passed, 0 failed' ;;
 *signals*) touch has-run; echo '2 passed, 0 failed' ;;
+*busy*) sh -c 'ulimit -t 1; while :; do :; done'; echo '2 passed, 0 failed' ;;
 *crashes*) kill -SEGV $$ ;;
 *leaks*) echo '2 passed, 0 failed'; exit 23 ;;
 *skips*) echo '0 passed, 0 failed' ;;
@@ -117,19 +119,26 @@ def test_a_folder_of_cli_is_selected_like_a_suite(project):
 
 def test_the_two_tiers_run_each_file_once(project):
     files = "tests/unit/a.cpp tests/cli/b.cpp tests/cli/c.cpp"
-    first = run_files(project, files, "--only", "tests/* !*/cli/*", "--rest", "more").stdout
+    first = run_files(project, files, "--only", "tests/unit/a.cpp").stdout
     assert re.findall(r"ok (\S+):", first) == ["tests/unit/a.cpp"]
-    assert first.endswith("\nLeft to `more`: 4 cases (cli 4).\n"), first
-    rest = run_files(project, files, "--without", "tests/* !*/cli/*").stdout
+    rest = run_files(project, files, "--without", "tests/unit/a.cpp").stdout
     assert sorted(re.findall(r"ok (\S+):", rest)) == ["tests/cli/b.cpp", "tests/cli/c.cpp"]
 
 
-def test_the_first_tier_has_every_module_and_names_only_files_that_exist():
-    patterns = re.sub("#.*", "", (ROOT / "tests/first.txt").read_text()).split()
-    assert [pattern for pattern in patterns if not list(ROOT.glob(pattern.lstrip("!")))] == []
-    matches = runpy.run_path(str(ROOT / "tests/run.py"))["matches"]
-    for module in ROOT.glob("tests/unit/*"):
-        assert any(matches(file.relative_to(ROOT), patterns) for file in module.glob("*.cpp")), module
+def test_some_cases_of_a_file_can_be_chosen_and_a_pattern_that_fits_none_fails(project):
+    done = run_python_files(project, "fails good", "--only", "tests/cli/test_fails.py::one")
+    assert done.stdout.endswith("\n1 passed, 0 failed\n"), done.stdout
+    done = run_files(project, "tests/chosen.cpp tests/fails.cpp", "--only", "tests/chosen.cpp::fir?t")
+    assert done.stdout.endswith("\n1 passed, 0 failed\n"), done.stdout
+    done = run_files(project, "tests/chosen.cpp", "--only", "tests/chosen.cpp::one tests/chosen.cpp::gone", status=1)
+    assert "tests/chosen.cpp::gone" in done.stdout
+
+
+def test_the_ten_files_with_the_most_cpu_time_are_named_and_their_children_count(project):
+    files = " ".join(f"tests/{name}.cpp" for name in [*range(11), "busy"])
+    dearest = re.findall(r"(?m)^ +([\d.]+) s  (\S+)$", run_files(project, files).stdout)
+    assert len(dearest) == 10
+    assert dearest[0][1] == "tests/busy.cpp" and float(dearest[0][0]) >= 0.5
 
 
 def test_a_run_without_cases_fails(project):

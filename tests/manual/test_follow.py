@@ -1,8 +1,8 @@
-"""The tutorial and the programs of the manual print what their pages say."""
+"""The tutorial and the manual's requests with curl print what their pages say."""
 
 import sys
 
-from needs import need_modules, need_npm_packages, need_tools, private_network
+from needs import need_tools, private_network
 from process import ROOT
 
 
@@ -15,16 +15,6 @@ def follow(cmq, page, *words):
 def test_the_tutorial_prints_what_it_says(cmq):
     need_tools("curl")
     follow(cmq, "tutorial.md")
-
-
-def test_the_program_for_boto3_works(cmq):
-    need_modules("boto3", "pytest", "xdist")
-    follow(cmq, "programs.md", "Python")
-
-
-def test_the_program_for_node_works(cmq):
-    need_npm_packages()
-    follow(cmq, "programs.md", "Node.js")
 
 
 def test_a_broker_in_production_takes_the_requests_with_curl(cmq):
