@@ -266,7 +266,7 @@ TEST_SUITE("simulation") {
             foundings += story.foundings();
             joins_after_wipe += story.joins_after_wipe();
         });
-        if (stories < 100) return;
+        if (stories < 50) return;
         CHECK(foundings >= stories);
         CHECK(joins_after_wipe >= stories / 4);
     }

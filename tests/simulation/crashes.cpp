@@ -70,7 +70,8 @@ TEST_SUITE("simulation") {
         for (const auto& [kind, times] : repairs) seen += kind + ' ' + std::to_string(times) + ", ";
         MESSAGE("repaired: " << seen << seeds << " seeds");
         if (only != 0) return;
-        for (const auto* kind : {"seg-wal", "body", "db"}) CHECK(repairs[kind] > 0);
+        for (const auto* kind : {"seg-wal", "body"}) CHECK(repairs[kind] > 0);
+        if (seeds >= 40) CHECK(repairs["db"] > 0);  // Only every second seed has such a repair.
     }
 
     SCENARIO("one seed tells the same story twice") {
