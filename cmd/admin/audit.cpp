@@ -1,10 +1,8 @@
 // `cmq audit` shows who changed what, and `cmq audit retention` how long that is kept.
 #include <algorithm>
-#include <utility>
 
 #include "cli/print.h"
 #include "cli/text.h"
-#include "cmd/admin/key_names.h"
 #include "cmd/commands.h"
 #include "config/times.h"
 
@@ -75,12 +73,6 @@ struct ShowAudit final : Command {
         if (ago) from = client.broker_time() - *ago;
         const auto wanted = static_cast<std::size_t>(count);
         auto records = CMQ_TRY(latest(client, wanted + 1));
-        if (records.empty() && key) {
-            // A broker of an older release finds only ids.
-            const auto id = resolve_key_id(context, client.tenants(), *key, space);
-            if (!id && id.error().code != Code::not_found) return tl::unexpected(id.error());
-            if (id && std::exchange(key, *id) != *id) records = CMQ_TRY(latest(client, wanted + 1));
-        }
         if (records.size() > wanted) {
             context.err << "cmq: earlier records are left out; see --count\n";
             records.resize(wanted);

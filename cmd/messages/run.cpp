@@ -309,7 +309,6 @@ private:
     }
 
     Result<broker::TicketCounts> prepare_ticket(Context& context, client::Client& client) override {
-        CMQ_TRY(client.require_format(broker::format_21, "cmq run --ticket"));
         const auto earlier =
             reruns ? broker::TicketCounts{} : CMQ_TRY(Send::prepare_ticket(context, client));
         if (!reruns && !matcher_) CMQ_TRY(load_matcher(client));

@@ -255,7 +255,6 @@ Status Send::supersede(Context& context, Form form) {
 }
 
 Status Send::load_matcher(client::Client& client) {
-    CMQ_TRY(client.require_format(broker::format_21, "--resume"));
     client::Ticket ticket(client, target, common.ticket);
     matcher_ = CMQ_TRY(explain(client, "send to", target, JobMatcher::load(ticket)));
     return {};

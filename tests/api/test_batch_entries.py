@@ -1,7 +1,6 @@
 """A batch carries options for each message: its entries, `linkId`, and the streams that use them."""
 
 import json
-import os
 import subprocess
 from urllib.parse import urlencode
 
@@ -9,10 +8,7 @@ import pytest
 
 from api_clients import Key
 from metrics import metric
-from broker import Broker
-from process import BINARY, Command
 
-PREVIOUS_BINARY = os.environ.get("CMQ_PREVIOUS_BINARY") or BINARY.with_name("cmq_previous")
 OUT_OF_RANGE, ID_REUSED = 10350, 11050
 COUNT = 400
 
@@ -183,15 +179,6 @@ def test_large_and_binary_bodies_keep_their_places(file_broker):
     *texts, binary = exported(cmq, "large")
     assert [one["body"] for one in texts] == [line["body"] for line in lines]
     assert binary["body_base64"] == "/wA="
-
-
-def test_a_broker_in_the_previous_format_gets_a_request_for_each_line(cmq):
-    with Command(PREVIOUS_BINARY) as previous:
-        broker = Broker(previous).use()
-        cmq.environment = previous.environment
-        cmq("queue", "create", "q", "--fifo")
-        assert cost(broker, lambda: stream(cmq, with_ids(20), "send", "q", "--ndjson"))[0] == 20
-        assert bodies(cmq, "q") == [str(at) for at in range(20)]
 
 
 def test_a_rate_limit_keeps_the_order(file_broker, api):

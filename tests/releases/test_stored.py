@@ -35,7 +35,7 @@ from stored import (HERE, NODES, RECORDING, Cluster, check_that_ports_are_free, 
 from waiting import wait_until
 
 RELEASES = (HERE / "releases.txt").read_text().split()
-OLDEST_SERVED_FORMAT = 20
+OLDEST_SERVED_FORMAT = 21
 DEFAULT_MAX_QUERIES = 15
 LOSSY_FORMAT = 10  # that of e75e2e40, see `repaired`
 

@@ -84,7 +84,7 @@ RawConnection RawServer::accept() {
 std::string RawServer::url() const { return "http://127.0.0.1:" + std::to_string(port_); }
 
 std::string plain_answer(std::string_view body) {
-    return "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nX-Cmq-Format: 20\r\n" +
+    return "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nX-Cmq-Format: 21\r\n" +
            std::string(length_field) + std::to_string(body.size()) + "\r\n\r\n" + std::string(body);
 }
 

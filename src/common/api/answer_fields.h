@@ -690,7 +690,7 @@ void fields(auto& visit, Extends<AuditRecord> auto& record) {
     visit(5, "keyId", record.key, Shown::any_bytes);
     visit(6, "client", record.client, Shown::any_bytes);
     visit(10, "parentKeyId", record.parent_key, Shown::any_bytes);
-    visit({11, Since{20}}, "keyLabel", record.key_label, Shown::if_set | Shown::any_bytes);
+    visit(11, "keyLabel", record.key_label, Shown::if_set | Shown::any_bytes);
     visit(7, "actionName", record.action, Shown::any_bytes);
     visit(8, "target", record.target, Shown::any_bytes);
     visit(9, "detail", record.detail, Shown::any_bytes);

@@ -2,7 +2,7 @@
 // nodes. Each list (api/answer_fields.h) calls a visitor for every field, in JSON order:
 //
 //     visit(5, "heldMsgNum", view.held);     // binary field 5, and the JSON member "heldMsgNum"
-//     visit({8, Since{20}}, "lastTime", view.last, Shown::seconds);  // new in encoding version 20
+//     visit({8, Since{21}}, "lastTime", view.last, Shown::seconds);  // new in encoding version 21
 //     visit(1, view.id);                     // only in the binary encoding
 //     visit("pendingMsgNum", view.pending);  // only in JSON
 //     visit("qps", 5'000);                   // a constant: written to JSON, but never parsed

@@ -106,6 +106,7 @@
 //         the entries of a batch have their own options; Send::link_id, which its follower uses up
 //         a new target clears a subscription's last error
 //         an audit record keeps the name or description of its key
+//     22  format_22: the same as 21 so far
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -123,9 +124,9 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{21};
+inline constexpr FormatVersion latest_format{22};
 /// Clients are served only in this version and the next. Older ones are replayed, and then raised.
-inline constexpr FormatVersion oldest_served_format{20};
+inline constexpr FormatVersion oldest_served_format{21};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
@@ -149,6 +150,7 @@ inline constexpr FormatVersion outcome_format{18};
 inline constexpr FormatVersion format_19{19};
 inline constexpr FormatVersion format_20{20};
 inline constexpr FormatVersion format_21{21};
+inline constexpr FormatVersion format_22{22};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).

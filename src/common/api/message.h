@@ -145,7 +145,7 @@ struct Delivery {
     std::uint32_t salt = 0;
     std::optional<ReportWanted> report{};  // set if the consumer should report a processing result
     DeliveryAttempt attempt{};
-    /// Its position in the queue, from 0, as a peek shows it. A leader of 0.7.0 does not send it.
+    /// Its position in the queue, from 0, as a peek shows it.
     std::optional<std::uint64_t> sequence{};
 };
 

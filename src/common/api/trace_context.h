@@ -31,7 +31,7 @@ bool is_trace_context(std::string_view name, std::string_view value);
 std::string truncated_trace_state(std::string_view state);
 
 /// Adds W3C traceparent and tracestate (unless empty) to a message without trace context. Never
-/// exceeds message_attributes_max attributes, since an older broker would refuse the message.
+/// exceeds message_attributes_max attributes.
 template <class Text>
 void add_trace_context(std::vector<std::pair<Text, Text>>& attributes, const Text& parent,
                        const Text& state) {

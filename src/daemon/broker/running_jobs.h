@@ -5,8 +5,7 @@
 
 namespace cmq::broker {
 
-/// Stands for all running jobs, as the only number in ReadTicket::jobs. Jobs are numbered from 1,
-/// so a leader of an older release answers with an empty page.
+/// Stands for all running jobs, as the only number in ReadTicket::jobs. Jobs are numbered from 1.
 inline constexpr std::uint64_t running_jobs = 0;
 
 }  // namespace cmq::broker

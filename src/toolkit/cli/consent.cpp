@@ -15,12 +15,6 @@ Result<std::string> loss_in(const Status& changed) {
     return tl::unexpected(changed.error());
 }
 
-broker::LossCheck as_known(client::Client& client, broker::LossCheck check) {
-    if (!counts_history(check) || client.format().value_or(broker::format_21) >= broker::format_21)
-        return check;
-    return is_dry(check) ? broker::LossCheck::dry_run : broker::LossCheck::refuse;
-}
-
 }  // namespace
 
 std::string as_done(const std::string& loss) {
@@ -33,13 +27,13 @@ std::string as_done(const std::string& loss) {
 
 Result<std::string> try_change(client::Client& client, const std::string& queue,
                                const broker::AttributeChanges& changes, broker::LossCheck check) {
-    return loss_in(client.set_queue(queue, changes, as_known(client, check)));
+    return loss_in(client.set_queue(queue, changes, check));
 }
 
 Result<std::string> try_change(client::Client& client, const std::string& topic,
                                const std::string& name, const client::SubscribeOptions& options,
                                broker::LossCheck check) {
-    return loss_in(client.topics().set_subscription(topic, name, options, as_known(client, check)));
+    return loss_in(client.topics().set_subscription(topic, name, options, check));
 }
 
 void Consent::describe(Arguments& arguments, const std::string& help_of_yes) {

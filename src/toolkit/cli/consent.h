@@ -16,8 +16,7 @@
 namespace cmq::cmd {
 
 /// Makes the change as `check` says, and returns the loss that has kept it from being made. With
-/// LossCheck::none there is never one; with LossCheck::dry_run nothing is changed. A broker counts
-/// history only from format 21 on.
+/// LossCheck::none there is never one; with LossCheck::dry_run nothing is changed.
 Result<std::string> try_change(client::Client& client, const std::string& queue,
                                const broker::AttributeChanges& changes, broker::LossCheck check);
 Result<std::string> try_change(client::Client& client, const std::string& topic,

@@ -86,7 +86,7 @@ struct Receipt {
 /// messages: Client::receive finds out, and reports any error. Messages in an answer that is lost
 /// stay hidden until their visibility timeout ends.
 struct NextMessages {
-    std::uint32_t count = 0;                           // 0 to 128; before format 21, to 16
+    std::uint32_t count = 0;                           // 0 to 128
     std::function<void(std::vector<Message>)> take{};  // called at most once
 };
 
@@ -294,7 +294,7 @@ public:
     /// Stores those of the jobs from SendOptions::first_job on that the ticket lacks.
     Status send(std::span<const std::string> bodies, SendOptions options);
     Status end_input(std::uint64_t jobs);
-    Result<broker::JobDigests> digests_after(std::uint64_t job);  // needs format 21
+    Result<broker::JobDigests> digests_after(std::uint64_t job);
     /// Queues some of the jobs behind `after` again that have ended without success.
     Result<Moved> retry(std::uint64_t after, std::int64_t halt);
     /// Deletes the ticket if it has ended (TicketCounts::has_ended).
@@ -309,7 +309,7 @@ public:
     Status set_halt(std::int64_t failures);  // 0: no limit
     Result<std::uint64_t> remove();          // with all its jobs
     /// Deletes the ticket if its jobs have ended, and it has not changed for that long. Returns
-    /// whether it did. A broker of 0.7.0 ignores the age, so call Client::require_format first.
+    /// whether it did.
     Result<bool> remove_if_older(std::int64_t seconds);
 
 private:

@@ -75,7 +75,7 @@ struct Message : KnownMessage {
     std::uint64_t job = 0;               // its position under its ticket, from 1; 0: not known
     bool is_redriven = false;  // It has rejoined its ticket, for which no sender may be waiting.
     broker::DeliveryAttempt attempt{};
-    std::uint64_t sequence = 0;  // its position in the queue; 0 before format 21
+    std::uint64_t sequence = 0;  // its position in the queue
 };
 
 /// A message in flight, as a queue's senders may see it.

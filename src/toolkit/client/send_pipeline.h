@@ -17,7 +17,7 @@ public:
 
     /// Sends `call` as a request of its own, behind all earlier calls.
     void ask(const Call& call);
-    /// Lets `call`, unless it is large, share a request with the calls around it. Needs format 21.
+    /// Lets `call`, unless it is large, share a request with the calls around it.
     /// The request goes out when it is full, or when `next` needs its answer.
     void gather(const Call& call, std::size_t messages);
     void send_gathered();

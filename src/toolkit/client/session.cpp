@@ -688,7 +688,7 @@ Result<broker::FormatVersion> NetworkSession::format() {
     if (in_force >= broker::oldest_served_format) return in_force;
     return fail(
         Code::exists,
-        "this command needs cmq 0.7.0 or later on all nodes of the broker; if they have it, "
+        "this command needs cmq 0.8.0 or later on all nodes of the broker; if they have it, "
         "let the proxy pass on the response header X-Cmq-Format");
 }
 

@@ -350,20 +350,20 @@ TEST_SUITE("unit/client") {
     TEST_CASE("the latest answer tells the format in force, without a request of its own") {
         FakeBroker fake;
         fake.on("DeleteQueue", [](const auto&) { return done; });
-        fake.set_header("X-Cmq-Format", "20");
+        fake.set_header("X-Cmq-Format", "21");
         auto client = connect(fake.url());
         REQUIRE(client.delete_queue("q"));
-        CHECK(client.format() == broker::format_20);
-        CHECK(client.require_format(broker::format_20, "--old"));
-        const auto refused = client.require_format(broker::format_21, "--new");
+        CHECK(client.format() == broker::format_21);
+        CHECK(client.require_format(broker::format_21, "--old"));
+        const auto refused = client.require_format(broker::format_22, "--new");
         REQUIRE_FALSE(refused);
         CHECK(refused.error().code == Code::exists);
         CHECK(refused.error().message.starts_with("--new "));
 
-        fake.set_header("X-Cmq-Format", "21");
+        fake.set_header("X-Cmq-Format", "22");
         REQUIRE(client.delete_queue("q"));
-        CHECK(client.format() == broker::format_21);
-        CHECK(client.require_format(broker::format_21, "--new"));
+        CHECK(client.format() == broker::format_22);
+        CHECK(client.require_format(broker::format_22, "--new"));
         CHECK(fake.requests().size() == 2);
     }
 
@@ -381,10 +381,10 @@ TEST_SUITE("unit/client") {
         CHECK(fake.requests().size() == 1);
     }
 
-    TEST_CASE("a broker before 0.7.0 is refused, and gets no change whose check it would ignore") {
+    TEST_CASE("a broker before 0.8.0 is refused, and gets no change whose check it would ignore") {
         FakeBroker fake;
         SUBCASE("without a format") { fake.set_header("X-Cmq-Format", ""); }
-        SUBCASE("in format 19") { fake.set_header("X-Cmq-Format", "19"); }
+        SUBCASE("in format 20") { fake.set_header("X-Cmq-Format", "20"); }
         fake.on("ListKeys", [](const auto&) { return done; });
         auto client = connect(fake.url());
         const auto check = broker::LossCheck::refuse;
@@ -397,7 +397,7 @@ TEST_SUITE("unit/client") {
         FakeBroker fake;
         fake.set_header("X-Cmq-Format", "");
         fake.on("ListKeys", [](const auto&) { return forbidden; });
-        const auto refused = connect(fake.url()).require_format(broker::format_20, "--new");
+        const auto refused = connect(fake.url()).require_format(broker::format_21, "--new");
         REQUIRE_FALSE(refused);
         CHECK(refused.error().code == Code::forbidden);
     }

@@ -333,7 +333,7 @@ void check_frozen_calls(FrozenRecords& frozen) {
         [](const broker::Reply& reply, RandomFields& random) {
             return broker::Answer{reply, bodies_for(reply, random)};
         },
-        [](const auto& answer) { return cluster::encode(answer, cluster::AnswerVersion{19}); },
+        [](const auto& answer) { return cluster::encode(answer, cluster::oldest_answers); },
         cluster::decode_answer);
 }
 

@@ -857,16 +857,6 @@ TEST_SUITE("unit/flow") {
         });
     }
 
-    SCENARIO("in format 20, a long receive is a request of its own") {
-        ConsumerRun it({.messages = 700, .fifo = true, .groups = 1});
-        it.broker.format = broker::format_20;
-        it.options.end = End::when_drained(0);
-        CHECK(!it.run());
-        CHECK(it.broker.deleted == it.broker.stored);
-        CHECK(it.broker.received_with_deletes == 0);
-        CHECK(it.broker.round_trips < 20);
-    }
-
     SCENARIO("a drain or a count does not end short if the answer to any delete is lost") {
         simulation::for_seeds(120, [](std::uint64_t seed) {
             INFO("SEED=", seed);

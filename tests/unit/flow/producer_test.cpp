@@ -145,7 +145,6 @@ void send_groups_at_random(std::uint64_t seed, bool chains, std::optional<Pace> 
     it.chains = chains;
     auto& time = it.time;
     const auto pace = given.value_or(time.one_in(2) ? Pace::by_group : Pace::ahead);
-    if (time.one_in(4)) it.broker.format = broker::format_20;
     it.options_of = [pace, has_ids = time.one_in(2)](const std::string& body) {
         auto options =
             pace != Pace::ahead && body[0] == 'a' ? client::SendOptions{} : in_its_group(body);
@@ -388,11 +387,6 @@ TEST_SUITE("unit/flow") {
         std::size_t round_trips = 138;  // one for each batch
         WHEN("it can") { round_trips = 4; }
         WHEN("the target does not check `follows`") { it.chains = false; }
-        WHEN("the messages have their own deduplication ids, and the format has no links") {
-            it.broker.format = broker::format_20;
-            it.bodies.resize(round_trips);
-            it.options_of = [](const auto& body) { return client::SendOptions{.dedup_id = body}; };
-        }
         CHECK(it.send_all().has_value());
         CHECK(it.broker.stored == it.bodies);
         CHECK(it.broker.round_trips == round_trips);

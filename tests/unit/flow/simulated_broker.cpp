@@ -189,7 +189,7 @@ public:
     }
     void set_deadline(Steady) override {}
     Status ready() override { return broker_.is_down() ? Status(no_connection()) : Status(); }
-    Result<broker::FormatVersion> format() override { return broker_.format; }
+    Result<broker::FormatVersion> format() override { return broker::latest_format; }
     Stamp broker_time() const override { return time_.wall(); }
     void cancel() override { ++cancels_; }
     void abandon() override { is_abandoned_ = true; }
@@ -365,7 +365,6 @@ std::string SimulatedBroker::carry_out(std::string_view action,
     auto outcomes = Json::array();
     for (const auto& entry : values_of(parameters, "entry"))
         outcomes.push_back(Json::parse(send(protocol::parse_form(entry).value())));
-    CMQ_CHECK(outcomes.empty() || format >= broker::format_21);
     return outcomes.empty() ? send(parameters) : done({{"entryList", outcomes}});
 }
 

@@ -65,7 +65,6 @@ public:
     bool loses_next_delete = false;  // only the answer to that one request
     bool is_silent = false;          // In an outage, it takes requests and never answers.
     bool has_healthy_peer = false;   // in the list of consumers
-    broker::FormatVersion format = broker::latest_format;  // as clients are told
     std::size_t received_with_deletes = 0;
     std::size_t empty_receives_with_deletes = 0;
     /// The longest chain of requests of which each went out after the answer to the one before.

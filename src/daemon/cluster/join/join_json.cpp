@@ -1,7 +1,6 @@
 // The joining exchange as JSON.
 
 #include <nlohmann/json.hpp>
-#include <optional>
 
 #include "api/limits.h"
 #include "base/text.h"
@@ -36,10 +35,8 @@ public:
         if (value.size() < bytes_min || value.size() > bytes_max) return wrong(name), "";
         return value;
     }
-    /// `absent` is the value if the member is missing, as in requests of older releases.
-    bool truth(const char* name, std::optional<bool> absent = {}) {
+    bool truth(const char* name) {
         const auto* member = find(name);
-        if (!member && absent) return *absent;
         if (!member || !member->is_boolean()) return wrong(name), false;
         return member->get<bool>();
     }
@@ -99,7 +96,7 @@ auth::Credential key_of(Members& key) {
     credential.space.value = key.number("namespace", 1);
     credential.enabled = key.truth("enabled");
     credential.allow_sha1 = key.truth("allow_sha1");
-    credential.allow_unsigned_at = key.truth("allow_unsigned_at", true);
+    credential.allow_unsigned_at = key.truth("allow_unsigned_at");
     credential.token = key.text("token", word_bytes_max, 0);
     return credential;
 }
@@ -118,7 +115,6 @@ broker::NodeEntry node_of(Members& node) {
     entry.peer_address = node.text("peer_address", broker::node_address_bytes_max);
     entry.endpoint = node.text("endpoint", broker::node_address_bytes_max);
     entry.zone = node.text("zone", broker::zone_bytes_max, 0);
-    if (!node.has("key")) return entry;  // the previous release sends none
     const auto key = hex_decode(node.text("key", 2 * broker::node_key_bytes, 0));
     if (!key) node.wrong("key");
     entry.key = key.value_or("");

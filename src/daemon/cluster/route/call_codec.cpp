@@ -166,8 +166,7 @@ void call_fields(auto& visit, MaybeConst<broker::Delivery> auto& v) {
     visit(v.id, v.handle, v.body, v.enqueued, v.next_visible, v.first_received, v.receives,
           v.origin, v.copy, v.salt, v.report);
     if (v.report) visit(v.report->job);
-    visit(v.attempt);
-    visit.since(AnswerVersion{20}, v.sequence);
+    visit(v.attempt, v.sequence);
 }
 void call_fields(auto& visit, MaybeConst<broker::DeliveryAttempt> auto& v) {
     visit(v.is_redelivery, v.is_last, v.follows_timeout, v.rewound_receives);

@@ -12,7 +12,7 @@
 // version or an older one. So answers can get new members while two releases run together: mark
 // such a member with `Since` (api/fields.h), or with `since` in call_codec.cpp.
 //
-//     19  that of 0.7.0
+//     20  that of 0.8.0
 //
 // A call has no such version: an older leader must be able to read it. So a new member ends the
 // call, and is left out unless it is set (`tail`).
@@ -31,7 +31,7 @@
 namespace cmq::cluster {
 
 using AnswerVersion = Id<struct AnswerVersionTag>;
-inline constexpr AnswerVersion oldest_answers{19};  // of the nodes that know `oldest_served_format`
+inline constexpr AnswerVersion oldest_answers{20};  // of the nodes that know `oldest_served_format`
 inline constexpr AnswerVersion newest_answers{20};
 
 struct WaitingCall {

@@ -97,7 +97,7 @@ export async function changeSettings({ api }, { accepted }, name, changes) {
   const save = (check = {}) => api.change(action, { ...target, ...changes, ...check });
   const agreed = /** @type {ApiError | undefined} */ (accepted?.cause)?.losses;
   if (accepted && !agreed) return save();
-  return save({ refuseLoss: true, withHistory: api.hasFormat21() || undefined }).catch((error) => {
+  return save({ refuseLoss: true, withHistory: true }).catch((error) => {
     if (!(error instanceof ApiError && error.losses)) throw error;
     if (!agreed) throw new Warning(error.message, { cause: error });
     if ([...error.losses].every(([kind, count]) => count <= (agreed.get(kind) ?? 0))) return save();

@@ -61,7 +61,6 @@ export class Api {
   #credentials;
   #aheadMs = 0;
   #namespace = "";
-  #format = 0;
   /** @type {Map<string, {digest?: string}[]>} */
   #cachedPages = new Map();
 
@@ -77,7 +76,6 @@ export class Api {
   within(namespace) {
     const api = new Api(this.#credentials);
     api.#aheadMs = this.#aheadMs;
-    api.#format = this.#format;
     api.#namespace = namespace;
     return api;
   }
@@ -85,11 +83,6 @@ export class Api {
   /** Returns the broker's time in milliseconds. */
   now() {
     return Date.now() + this.#aheadMs;
-  }
-
-  /** Returns whether format 21 is in force, according to the latest answer. */
-  hasFormat21() {
-    return this.#format >= 21;
   }
 
   /**
@@ -197,7 +190,6 @@ export class Api {
     signal?.throwIfAborted();
     if (response.status === 413) throw new ApiError(4400, "The request is too large");
     if (!response.ok) throw new ApiError(0, `The server answers with status ${response.status}`);
-    this.#format = Number(response.headers.get("X-Cmq-Format"));
     return parseAnswer(text);
   }
 

@@ -78,8 +78,7 @@ async function match({ api }, topic, signal) {
     return subscriptionList.map((subscription) => subscription.subscriptionName);
   } catch (error) {
     // The input is bad. The rest of the page works all the same.
-    if (error instanceof ApiError && (error.code === 4000 || error.number === 11032))
-      return error.message;
+    if (error instanceof ApiError && error.code === 4000) return error.message;
     throw error;
   }
 }

@@ -23,8 +23,8 @@ bool Formats::heard(raft::NodeId node, broker::FormatVersion knows) {
                    {{"node", node.value},
                     {"newest_format", knows.value},
                     {"detail",
-                     "it runs a release before 0.7.0 and is ignored. Stop all nodes, upgrade them, "
-                     "and start them; or upgrade the cluster to 0.7.0 first"}});
+                     "it runs a release before 0.8.0 and is ignored. Stop all nodes, upgrade them, "
+                     "and start them; or upgrade the cluster to 0.8.0 first"}});
     return false;
 }
 

@@ -366,7 +366,7 @@ void Receives::set_aside(const Waiter& waiter, std::uint64_t handle) {
     const auto attributes = group_.state.attributes(waiter.queue);
     if (attributes && attributes->fifo) {
         broker::DeleteMessages deletion{queue, {handle}};
-        deletion.is_damaged = group_.formats.in_force() >= broker::format_21;
+        deletion.is_damaged = true;
         if (attributes->results)  // Its sender must not hear of a success.
             deletion.report = broker::Report{{.status = 1}, {""}, "its body is damaged"};
         commands_.enqueue({space, deletion}, {});

@@ -42,7 +42,7 @@ Result<Consumer> Consumer::open(Options options) {
         CMQ_TRY(consumer.check_queue(queue));
         if (end.are_ready) {
             end.count = queue.ready;
-            end.newer_from = receiving::next_sequence(client, queue);
+            end.newer_from = queue.sent;
         }
     }
     if (const auto& target = own.rules.output_to; !target.empty())

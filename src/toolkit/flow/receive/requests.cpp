@@ -10,15 +10,6 @@
 #include "flow/inspect/observing.h"
 
 namespace cmq::cmd::receiving {
-namespace {
-
-/// Makes no request if `client` has had an answer.
-bool has_format_21(client::Client& client) {
-    const auto format = client.format();
-    return format && *format >= broker::format_21;
-}
-
-}  // namespace
 
 client::Options renewing(client::Options broker) {
     broker.deadline.reset();
@@ -27,11 +18,6 @@ client::Options renewing(client::Options broker) {
     broker.answer_time = broker.patience = std::chrono::seconds{2};
     broker.on_clock_off = {};  // The command's own client says it.
     return broker;
-}
-
-std::optional<std::uint64_t> next_sequence(client::Client& client,
-                                           const client::QueueDetails& queue) {
-    return has_format_21(client) ? queue.sent : std::nullopt;
 }
 
 Answered::Answer failure_of(Work work, const Error& error) {
@@ -171,10 +157,6 @@ Answered::Answer Requests::perform(Delete& task) {
     if (is_repeat) answer.refused = piped(client::decode_deleted);
     if (!is_repeat || !answer.refused) {
         client::NextMessages next{task.next, [&](auto came) { answer.next = std::move(came); }};
-        // Before format 21 a delete cannot carry a long receive. Reporting that receive as empty
-        // makes the consumer ask separately.
-        if (task.next > broker::batch.most && !has_format_21(client_))
-            std::exchange(next, {}).take({});
         const auto done = settle(task.keys.front(), "delete a message", [&]() -> Status {
             answer.refused = CMQ_TRY(client_.delete_messages(options_.queue, task.handles,
                                                              std::exchange(next, {}), task.report,

@@ -23,10 +23,6 @@ namespace cmq::cmd::receiving {
 /// broker, because the next renewal may get through.
 client::Options renewing(client::Options broker);
 
-/// Returns End::newer_from for a drain of `queue`; nothing if deliveries do not have sequences yet.
-std::optional<std::uint64_t> next_sequence(client::Client& client,
-                                           const client::QueueDetails& queue);
-
 /// Performs the broker requests of one consumer thread, pipelined where possible. Not thread-safe.
 class Requests {
 public:

@@ -98,8 +98,7 @@ Status Outbox::add(OutgoingMessage&& message) {
         CMQ_TRY(send_batch(std::exchange(waiting_, {})));
         waiting_.reserve(count);  // The next batch is probably as long.
     }
-    if (differs && !shares_requests_)  // If the format is not known, the plain requests still work.
-        shares_requests_ = client_.format().value_or(broker::oldest_format) >= broker::format_21;
+    if (differs && !shares_requests_.has_value()) shares_requests_ = true;
     waiting_bytes_ += message.body.size();
     waiting_.push_back(std::move(message));
     return {};

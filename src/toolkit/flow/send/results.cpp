@@ -654,8 +654,6 @@ Status BatchSender::flush() {
 /// failure the caller sends them again, which finds the cause and stores no job twice.
 bool BatchSender::send_mixed(std::span<const OutgoingMessage> jobs) {
     auto& client = results_.client_;
-    if (!may_mix_) may_mix_ = client.format().value_or(broker::oldest_format) >= broker::format_21;
-    if (!*may_mix_) return false;
     if (!pipeline_) {
         auto opened = client.pipeline();
         if (!opened) return false;

@@ -195,7 +195,6 @@ private:
     std::uint64_t lines_ = 0;  // that were added or skipped
     std::vector<OutgoingMessage> waiting_{};
     std::size_t waiting_bytes_ = 0;
-    std::optional<bool> may_mix_{};  // nothing: the broker's format is not known yet
     std::optional<client::SendPipeline> pipeline_{};
 };
 

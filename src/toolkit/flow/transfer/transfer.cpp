@@ -289,8 +289,7 @@ Transferred transfer_messages(Ends& ends, const Environment& environment, const 
         .timeout = timeout,
         .retry_for = ends.here.retry_for,
         .deadline = ends.here.deadline.value_or(Steady::max())};
-    if (ends.most == receiving::unlimited)
-        rules.end.newer_from = receiving::next_sequence(ends.source, ends.from);
+    if (ends.most == receiving::unlimited) rules.end.newer_from = ends.from.sent;
     if (ends.from.attributes.visibility_timeout < short_lease.count())
         rules.hides_for = stream_patience;
     // At the deadline the machine stops asking, and the requests under way get as long as a delete
