@@ -99,8 +99,10 @@ struct Taking : Command {
         arguments.flag("--csv", rules.placeholders.is_csv,
                        "with --replace, read the body as a row of CSV, as cmq send --csv sends it");
         arguments.flag("--base64", is_base64, "decode bodies that were sent with --base64");
-        arguments.flag("--exact", rules.is_exact,
-                       "print or pass bodies byte for byte, without adding a newline");
+        arguments.flag(
+            "--exact", rules.is_exact,
+            "print or pass bodies byte for byte, without adding a newline; with --colsep, "
+            "keep the quotes of cells");
         arguments.flag("--null", has_nuls, "end each body with NUL instead of a newline");
         arguments.flag("--await-reader", awaits_reader,
                        "delete a message only once it was read from the pipe (the default)");
@@ -114,6 +116,8 @@ struct Taking : Command {
     Status take_messages(Context& context) {
         CMQ_TRY(rules.placeholders.check(program, is_runnable));
         if (rules.placeholders.is_on) rules.body_as_argument = true;
+        rules.placeholders.keeps_quotes =
+            rules.is_exact && rules.placeholders.separator && !rules.placeholders.is_csv;
         CMQ_TRY(check(context));
         const auto body_in = !rules.body_as_argument ? BodyIn::input
                              : rules.batch_size > 1U ? BodyIn::batch_arguments
@@ -316,9 +320,10 @@ private:
                         "take the other variables out of the command, or leave out --batch-size");
         if (rules.is_exact && rules.has_batches())
             return fail(Code::invalid, "batches and events have their own form: leave out --exact");
-        if (rules.is_exact && rules.body_as_argument && rules.output_to.empty())
+        const bool is_for_newlines = rules.is_exact && !rules.placeholders.keeps_quotes;
+        if (is_for_newlines && rules.body_as_argument && rules.output_to.empty())
             return fail(Code::invalid, "an argument never gets a newline: leave out --exact");
-        if (rules.is_exact && rules.sends_lines)
+        if (is_for_newlines && rules.sends_lines)
             return fail(Code::invalid, "--lines takes the newlines off: leave out --exact");
         if (broker::subscription_in(rules.output_to))
             return fail(Code::invalid, "--output-to takes a queue, not a subscription");

@@ -118,7 +118,9 @@ struct Run final : Send {
         arguments.flag("--null", has_nuls, "jobs end with NUL instead of a newline");
         arguments.flag("--ndjson", has_objects,
                        "read one JSON object per line, with a body and attributes");
-        arguments.flag("--exact", is_exact, "take lines byte for byte, even if they are not UTF-8");
+        arguments.flag("--exact", is_exact,
+                       "take lines byte for byte, even if they are not UTF-8; with --colsep, "
+                       "keep the quotes of cells");
         arguments.flag("--csv", has_rows,
                        "read a table of up to 16 MiB, whose columns fill {1}, {2}, ...");
         arguments.flag("--skip-header", csv.skips_header, "with --csv, leave out the first row")
@@ -247,6 +249,7 @@ private:
         if (has_rows) words.emplace_back("--csv");
         if (const auto& columns = rules.placeholders.separator)
             words.push_back("--colsep=" + *columns);
+        if (is_exact && separator) words.emplace_back("--exact");
         if (rules.timeout)
             words.push_back("--job-timeout=" + config::format_duration(*rules.timeout));
         if (!rules.log.empty()) words.push_back("--log=" + rules.log.string());

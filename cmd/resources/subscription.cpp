@@ -164,12 +164,17 @@ struct SubscriptionSet final : SubscriptionCommand {
         if (keep_old_secret)
             options.secret = CMQ_TRY(
                 explain(client, "change", full_name(), secret_to_send(client, options.secret)));
-        if (!options.to.empty() || !options.content.empty())
-            options = with_content_type(CMQ_TRY(explain(client, "change", full_name(),
-                                                        client.topics().subscription(topic, name))),
-                                        std::move(options));
+        std::string type_notice;
+        if (!options.to.empty() || !options.content.empty()) {
+            const auto before = CMQ_TRY(
+                explain(client, "change", full_name(), client.topics().subscription(topic, name)));
+            const bool names_type = options.attributes.content_type.has_value();
+            options = with_content_type(before, std::move(options));
+            if (!names_type) type_notice = content_type_notice(before, changed(before, options));
+        }
         if (const auto done = consent.change(context, client, topic, name, options); !done)
             return explained(client, "change", full_name(), options, done.error());
+        context.err << type_notice;
         if (wants_all)
             CMQ_TRY(
                 explain(client, "change", full_name(), client.topics().clear_tags(topic, name)));

@@ -19,9 +19,18 @@ build() {
     ${MAKE:-make} all
 }
 
+# Removes the manual of any release below the prefix $1. A page is cmq's own if its title line names cmq as its source.
+remove_manual() {
+    for page in "$1"/share/man/man[157]/cmq*.[157]; do
+        if grep -qs '^\.TH .*"cmq [0-9]' "$page"; then rm -f "$page"; fi
+    done
+    rm -rf "$1/share/doc/cmq/man" "$1/share/doc/cmq/src"
+}
+
 copy() {
     prefix=${2:-}
     install -Dm755 --strip --strip-program="${STRIP:-strip}" "$1" "$prefix/bin/cmq"
+    remove_manual "$prefix"
     src/make/man_pages.sh "$prefix/share/man"
     # The documents keep their places in the repository, so that the links between them work.
     install -Dm644 -t "$prefix/share/doc/cmq" README.md
@@ -39,7 +48,7 @@ copy() {
 remove() {
     prefix=${1:-}
     rm -f "$prefix/bin/cmq"
-    for section in 1 5 7; do rm -f "$prefix/share/man/man$section"/cmq*."$section"; done
+    remove_manual "$prefix"
     rm -rf "$prefix/share/doc/cmq"
     rm -f "$prefix/share/cmq/output.schema.json"
     rm -f "$prefix/share/bash-completion/completions/cmq"

@@ -232,7 +232,8 @@ public:
     /// call it for each command.
     Overview overview(std::size_t most, Stamp now);
 
-    /// The numbers of objects with a limit that was the default of commands up to 0.6.0.
+    /// The numbers of objects with a limit that was the default of commands up to 0.6.0, except
+    /// those with Amazon's rules. The CMQ API has the same defaults, so its objects count, too.
     struct OldLimits {
         std::uint64_t queues = 0, topics = 0, subscriptions = 0;
     };

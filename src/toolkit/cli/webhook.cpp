@@ -43,6 +43,17 @@ client::SubscribeOptions with_content_type(const client::SubscriptionDetails& pr
     return options;
 }
 
+std::string content_type_notice(const client::SubscriptionDetails& before,
+                                const client::SubscriptionDetails& after) {
+    const auto pushed_type = [](const client::SubscriptionDetails& one) -> std::string {
+        return one.attributes.content_type.empty() ? "text/plain" : one.attributes.content_type;
+    };
+    const auto was = pushed_type(before), is = pushed_type(after);
+    if (was == is || !is_web_server(before.to) || !is_web_server(after.to)) return {};
+    return "cmq: the content type changed from " + was + " to " + is +
+           "; to choose the type, give --content-type\n";
+}
+
 std::vector<Difference> secret_differences(const client::SubscriptionDetails& present,
                                            const client::SubscribeOptions& options) {
     std::vector<Difference> all;

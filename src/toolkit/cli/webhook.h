@@ -19,6 +19,10 @@ bool is_webhook_target(std::string_view to);
 client::SubscribeOptions with_content_type(const client::SubscriptionDetails& present,
                                            client::SubscribeOptions options);
 
+/// Returns a line that tells the user of a webhook's new content type; empty if the type stays.
+std::string content_type_notice(const client::SubscriptionDetails& before,
+                                const client::SubscriptionDetails& after);
+
 /// Returns how `options` change a subscription's headers and credentials, with the values hidden.
 std::vector<Difference> secret_differences(const client::SubscriptionDetails& present,
                                            const client::SubscribeOptions& options);

@@ -1,6 +1,7 @@
 """The Content-Type that a webhook gets, and how a redirect is reported."""
 
 import http.server
+import re
 import threading
 
 import pytest
@@ -61,11 +62,26 @@ def test_commands(cmq, server):
     cmq("subscription", "set", "t", "pull", "--to", "queue:q")
 
 
+def test_a_type_that_follows_the_content_is_printed(cmq, server):
+    def types_in_notice(*options):
+        return re.findall(r"\w+/\w+", cmq.run("subscription", "set", "t", "s", *options).stderr)
+
+    cmq("subscribe", "t", "s", "--to", server.url, "--content-type", "application/json")
+    assert types_in_notice("--content", "body") == ["application/json", "text/plain"]
+    assert types_in_notice("--content", "body") == []
+    assert types_in_notice("--content", "json") == ["text/plain", "application/json"]
+    assert types_in_notice("--to", server.url + "other") == []
+    assert types_in_notice("--content", "body", "--content-type", "application/json") == []
+    assert pushed_type(cmq, server, "s") == "application/json"
+    cmq("queue", "create", "q")
+    assert types_in_notice("--to", "queue:q") == []
+
+
 def test_files(cmq, server, tmp_path):
     def apply(names, *options, rules="", more=""):
         entries = "".join(f"      {name}: {{to: '{server.url}'{more}}}\n" for name in names)
         (tmp_path / "seed.yaml").write_text(f"{rules}topics:\n  t:\n    subscriptions:\n{entries}")
-        cmq("apply", tmp_path / "seed.yaml", *options)
+        return cmq("apply", tmp_path / "seed.yaml", *options)
 
     cmq("subscribe", "t", "plain", "--to", server.url, "--content-type", "")
     cmq("subscribe", "t", "named", "--to", server.url, "--content-type", "a/b")
@@ -75,7 +91,7 @@ def test_files(cmq, server, tmp_path):
         apply(wanted, *options)
         assert {name: pushed_type(cmq, server, name) for name in wanted} == wanted
 
-    apply(["new", "named"], more=", content: body")
+    assert "content_type" in apply(["new", "named"], more=", content: body")
     wanted["new"] = "text/plain"
     assert {name: pushed_type(cmq, server, name) for name in wanted} == wanted
 

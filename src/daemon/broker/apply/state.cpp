@@ -244,7 +244,7 @@ State::OldLimits State::count_old_limits() const {
         const bool has_old_size = its.max_message_bytes == max_message_bytes.usual;
         if (const auto* subscription = core.topics.subscription(queue.id())) {
             counts.subscriptions +=
-                subscription->lifetime == 0 &&
+                subscription->lifetime == 0 && !subscription->attributes.sns_rules &&
                 (its.retention == topic_retention ||
                  subscription->attributes.max_messages == backlog_messages.usual ||
                  subscription->attributes.max_bytes == backlog_bytes.usual);
@@ -252,7 +252,9 @@ State::OldLimits State::count_old_limits() const {
             counts.topics += has_old_size;
         } else if (kind_of(queue.space) == Kind::queue) {
             const auto* undecided = core.undecided(queue);
-            counts.queues += has_old_size || its.retention == retention.usual ||
+            // SQS has the same retention, but gives a queue neither that size nor a history.
+            const bool is_like_sqs = its.rewind == 0 || its.sqs_redrive;
+            counts.queues += has_old_size || (its.retention == retention.usual && !is_like_sqs) ||
                              (undecided && named_query_limit(*undecided) == max_queries.usual);
         }
     }

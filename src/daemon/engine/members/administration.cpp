@@ -21,15 +21,17 @@ constexpr std::chrono::seconds tell_pause{1};
 /// The broker records deletions to the second, so it could not give up history more often.
 constexpr std::chrono::seconds history_interval{1};
 
-/// Tells the operator of an upgraded broker that some objects still drop or refuse messages.
+/// Tells the operator of an upgraded broker that some objects may still drop or refuse messages.
 void log_old_limits(const broker::State::OldLimits& counts) {
     if (counts.queues + counts.topics + counts.subscriptions == 0) return;
-    log::warn("old_limits", {{"queues", counts.queues},
-                             {"topics", counts.topics},
-                             {"subscriptions", counts.subscriptions},
-                             {"detail",
-                              "these have default limits of cmq 0.6.0. To lift them, see \"New "
-                              "defaults\" in cmq-upgrading(7)"}});
+    log::warn("old_limits",
+              {{"queues", counts.queues},
+               {"topics", counts.topics},
+               {"subscriptions", counts.subscriptions},
+               {"detail",
+                "these may have default limits of cmq 0.6.0, which are also those of the "
+                "CMQ API. If you do not want the limits, see \"New defaults\" in "
+                "cmq-upgrading(7)"}});
 }
 
 broker::Answer done_answer() { return {broker::Reply{broker::Done{}}, {}}; }

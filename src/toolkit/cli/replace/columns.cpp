@@ -54,6 +54,7 @@ Result<ScannedRow> scan_row(std::string_view text, const RE2& separator, RowSynt
     const auto through_line = [&](std::size_t at) {
         return syntax == RowSyntax::csv_table ? text.substr(0, text.find('\n', at)) : text;
     };
+    const bool is_csv = syntax == RowSyntax::csv_body || syntax == RowSyntax::csv_table;
     ScannedRow row{.text = through_line(0)};
     const auto refuse = [&row](const char* why) {
         return fail(Code::invalid, "column " + std::to_string(row.cells.size() + 1) + ' ' + why);
@@ -62,7 +63,7 @@ Result<ScannedRow> scan_row(std::string_view text, const RE2& separator, RowSynt
         if (row.text.size() > bytes_max) return fail_for_row_size(bytes_max);
         auto piece = CMQ_TRY(piece_of_row(row.text, from, separator));
         std::string cell(piece.text);
-        if (syntax != RowSyntax::plain && cell.starts_with('"')) {
+        if (is_csv && cell.starts_with('"')) {
             const auto begin = text.find('"', from) + 1, end = closing_quote_of_cell(text, begin);
             if (end == text.npos) return refuse("has no closing quote");
             if (end > row.text.size()) row.text = through_line(end);
@@ -73,9 +74,10 @@ Result<ScannedRow> scan_row(std::string_view text, const RE2& separator, RowSynt
         } else if (syntax == RowSyntax::csv_body && cell.find('"') != cell.npos) {
             // This may be the last line of a cell that `send --lines` has cut in two.
             return refuse("has a quote, but is not quoted");
-        } else if (cell.starts_with('"') && closing_quote_of_cell(cell, 1) >= cell.size() - 1) {
+        } else if (syntax == RowSyntax::plain && cell.starts_with('"') &&
+                   closing_quote_of_cell(cell, 1) >= cell.size() - 1) {
             // The quote is either never closed, or closed by the cell's last character.
-            return refuse("is quoted, and --colsep alone keeps quotes; to read CSV, add --csv");
+            return refuse("is quoted; to read CSV, add --csv; to keep the quotes, add --exact");
         }
         row.cells.push_back(std::move(cell));
         from = piece.next;

@@ -15,6 +15,7 @@ namespace cmq::cmd {
 
 enum class RowSyntax : std::uint8_t {
     plain,     // The text is one row. Quotes are text, but no cell may look like quoted CSV.
+    exact,     // The text is one row. Quotes are text.
     csv_body,  // The text is one row of RFC 4180.
     csv_table  // A newline outside quotes ends the row. A quote counts only at a cell's start.
 };

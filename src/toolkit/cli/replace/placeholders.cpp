@@ -96,8 +96,9 @@ Result<std::vector<std::string>> columns_of_body(const Placeholders& rules,
         return fail(Code::invalid,
                     "the first column has a semicolon, tab or bar; name the separator, as in "
                     "--colsep ';' or --colsep ,");
-    auto row = scan_row(body, rules.separator.value_or(","),
-                        rules.is_csv ? RowSyntax::csv_body : RowSyntax::plain);
+    const auto syntax = rules.keeps_quotes ? RowSyntax::exact : RowSyntax::plain;
+    auto row =
+        scan_row(body, rules.separator.value_or(","), rules.is_csv ? RowSyntax::csv_body : syntax);
     if (row) return std::move(row->cells);
     if (rules.is_csv)
         row.error().message +=

@@ -27,6 +27,7 @@ struct Placeholders {
     bool is_on = false;  // true: all placeholders are filled; false: only a bare "{}" is
     std::optional<std::string> separator{};  // the column separator, a regular expression
     bool is_csv = false;
+    bool keeps_quotes = false;  // true: a cell that looks like quoted CSV is passed as it is
 
     bool has_columns() const { return separator || is_csv; }
     /// Fails with `invalid` for a bad column separator, or a placeholder that is unsafe or a name.
