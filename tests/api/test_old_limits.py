@@ -12,15 +12,16 @@ PREVIOUS_BINARY = os.environ.get("CMQ_PREVIOUS_BINARY") or BINARY.with_name("cmq
 
 def counts_after_upgrade(cmq, fill):
     cmq.binary = os.path.abspath(PREVIOUS_BINARY)
-    broker = Broker(cmq, variables={"CMQ_LOG_LEVEL": "info"}).use()
-    fill(Key(broker.address(), *broker.key))
+    broker = Broker(cmq).use()
+    key = Key(broker.address(), *broker.key)
+    fill(key)
+    before = key.must("DescribeCluster")["format_version"]
     broker.stop()
     cmq.binary = BINARY
     broker.start()
-    broker.use().stop()
-    log = broker.log.read_text()
-    assert log.count("format_raised") == 2  # once at each start
-    return re.findall(r"old_limits queues=(\d+) topics=(\d+) subscriptions=(\d+)", log)
+    assert Key(broker.ready().address(), *broker.key).must("DescribeCluster")["format_version"] > before
+    broker.stop()
+    return re.findall(r"old_limits queues=(\d+) topics=(\d+) subscriptions=(\d+)", broker.log.read_text())
 
 
 def test_objects_with_the_rules_of_amazon_are_left_out(cmq):
