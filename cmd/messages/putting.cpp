@@ -10,15 +10,12 @@
 
 #include "api/limits.h"
 #include "api/message.h"
-#include "api/trace_context.h"
 #include "base/text.h"
 #include "base/text_input.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/messages/misreading.h"
-#include "config/files.h"
-#include "flow/send/ndjson.h"
 
 namespace cmq::cmd {
 namespace {
@@ -138,11 +135,11 @@ void Putting::describe_input(Arguments& arguments, Words keys) {
     arguments.optional("body", body,
                        "message body; if omitted or -, it is read from standard input; after --, "
                        "it is always literal");
-    arguments.flag("--lines", has_lines, "send each line of standard input as a message");
-    arguments.flag("--null", has_nuls, "like --lines, but messages end with NUL");
+    arguments.flag("--lines", input.has_lines, "send each line of standard input as a message");
+    arguments.flag("--null", input.has_nuls, "like --lines, but messages end with NUL");
     arguments.option("--file", file, "send the contents of this file as one message")
         .offers(Offer::file);
-    arguments.flag("--ndjson", has_objects, "read one JSON object per line: " + object_);
+    arguments.flag("--ndjson", input.has_objects, "read one JSON object per line: " + object_);
     arguments.option(
         "--dedup-id", common.dedup_id,
         "deduplication id; another message with the same id is not stored within 5 minutes");
@@ -156,10 +153,10 @@ void Putting::describe_input(Arguments& arguments, Words keys) {
         "--attribute", common.attributes,
         "message attribute; repeat for up to 10; names consist of letters, digits, '-', '_' "
         "and '.'; NAME:TYPE=VALUE gives it an SQS or SNS data type, as in price:Number=12");
-    arguments.flag("--exact", is_exact,
+    arguments.flag("--exact", input.is_exact,
                    "send standard input byte for byte; by default it is read as text, and a "
                    "single line loses its newline");
-    arguments.flag("--base64", is_base64,
+    arguments.flag("--base64", input.is_base64,
                    "encode the body as base64, so that it can contain any bytes; receive it "
                    "with --base64");
     arguments.output({Format::plain, Format::json, Format::ndjson}, std::move(keys));
@@ -174,7 +171,7 @@ void Putting::describe_input(Arguments& arguments, Words keys) {
 Status Putting::run(Context& context) {
     CMQ_TRY(check_arguments(context));
     CMQ_TRY(check(context));
-    read_trace_context();
+    input.read_trace_context();
     CMQ_TRY(split_types(common.attributes));
     auto form = CMQ_TRY(context.form());
     return deliver(context, std::move(form));
@@ -199,15 +196,15 @@ Status Putting::put_and_print(Context& context, Form form, const Outbox::Stored&
 Result<Putting::Sent> Putting::put(Context& context, Progress::Where where, Outbox::Stored stored) {
     auto client = CMQ_TRY(connect(context));
     auto outbox = open_outbox(context, client, std::move(stored));
-    auto finished = is_stream() ? put_stream(context, client, where, outbox,
-                                             Interrupt([&client] { client.cancel(); }))
-                                : put_single(context, outbox);
+    auto finished = input.is_stream() ? put_stream(context, client, where, outbox,
+                                                   Interrupt([&client] { client.cancel(); }))
+                                      : put_single(context, outbox);
     return Sent{outbox.sent(), std::move(finished)};
 }
 
 Result<client::Client> Putting::connect(const Context& context) {
     auto broker = CMQ_TRY(context.client_options());
-    if (is_stream() || !common.ticket.empty()) broker.patience = stream_patience;
+    if (input.is_stream() || !common.ticket.empty()) broker.patience = stream_patience;
     deadline_ = broker.deadline;
     return client::Client::open(std::move(broker));
 }
@@ -222,22 +219,23 @@ Outbox Putting::open_outbox(Context& context, client::Client& client, Outbox::St
         return await_retry(limit, full, since) &&
                (!results_ || results_->collect([] { return true; }));
     };
-    if (is_stream()) destination.input = name_of_input(context.in);
+    if (input.is_stream()) destination.input = name_of_input(context.in);
     say_reading(context);
     return {client, std::move(destination), its_pace, context.err, std::move(stored)};
 }
 
 Status Putting::check(const Context& context) const {
-    if (has_rows && (body || file || has_lines || has_nuls || has_objects || takes_bytes()))
+    if (input.has_rows && (body || file || input.has_lines || input.has_nuls || input.has_objects ||
+                           input.takes_bytes()))
         return fail(Code::invalid,
                     "--csv reads the standard input, and takes no other input option: cmq send " +
                         shell_word(target) + " --csv < FILE");
-    const int sources = int{body.has_value()} + int{file.has_value()} + int{has_lines} +
-                        int{has_nuls} + int{has_objects} + int{has_rows};
-    if (is_stream() && sources == 2 && (body || file))
-        return fail(Code::invalid, std::string(has_lines  ? "--lines"
-                                               : has_nuls ? "--null"
-                                                          : "--ndjson") +
+    const int sources = int{body.has_value()} + int{file.has_value()} + int{input.has_lines} +
+                        int{input.has_nuls} + int{input.has_objects} + int{input.has_rows};
+    if (input.is_stream() && sources == 2 && (body || file))
+        return fail(Code::invalid, std::string(input.has_lines  ? "--lines"
+                                               : input.has_nuls ? "--null"
+                                                                : "--ndjson") +
                                        " reads the standard input: cmq " + path + ' ' +
                                        shell_word(target) + " ... < FILE");
     if (sources > 1)
@@ -248,7 +246,7 @@ Status Putting::check(const Context& context) const {
         return fail(Code::invalid,
                     "BODY is missing: give a text, or - to read standard input. See: cmq " + path +
                         " --help");
-    if (!common.dedup_id.empty() && is_stream())
+    if (!common.dedup_id.empty() && input.is_stream())
         return fail(Code::invalid,
                     "--dedup-id is for one message; with --ndjson each line has its own");
     if (common.in_transaction && common.delay.count() > 0)
@@ -272,26 +270,6 @@ Status Putting::check_arguments(const Context& context) const {
     return check_time_is_quoted(context, "--at", "body", *body);
 }
 
-void Putting::read_trace_context() {
-    const auto parent = config::environment_value("TRACEPARENT");
-    if (!is_trace_parent(parent)) return;
-    trace_parent_ = parent;
-    trace_state_ = broker::truncated_trace_state(config::environment_value("TRACESTATE"));
-}
-
-Status Putting::complete(OutgoingMessage& message) const {
-    if (!trace_parent_.empty())
-        broker::add_trace_context(message.options.attributes, trace_parent_, trace_state_);
-    if (!is_base64) return {};
-    const auto bytes = message.body.size();
-    message.body = base64_encode(message.body);
-    if (bytes > body_bytes_max || message.body.size() <= body_bytes_max) return {};
-    return fail(Code::invalid, "Base64 makes " + std::to_string(message.body.size()) +
-                                   " bytes of the body's " + std::to_string(bytes) +
-                                   ", and a message has at most 1 MiB; to send the bytes as they "
-                                   "are, write --exact in place of --base64");
-}
-
 bool Putting::has_literal_body(const Context& context) const {
     return body && !means_standard_input(context, *body);
 }
@@ -305,7 +283,7 @@ void Putting::say_reading(const Context& context) const {
 Result<OutgoingMessage> Putting::read_single(const Context& context) const {
     auto text = CMQ_TRY(read_body(context));
     OutgoingMessage message{std::move(text), common};
-    CMQ_TRY(complete(message));
+    CMQ_TRY(input.complete(message));
     return message;
 }
 
@@ -313,9 +291,9 @@ Result<std::string> Putting::read_body(const Context& context) const {
     if (file) return read_file(*file, deadline_);
     const bool is_argument = has_literal_body(context);
     auto text = is_argument ? *body : CMQ_TRY(read_all(context.in, body_bytes_max, deadline_));
-    if (takes_bytes()) return text;
+    if (input.takes_bytes()) return text;
     if (!is_argument) text = body_of_text(decode_text(text, TextDecoder::Detection::bom));
-    const auto checked = check_text(text);
+    const auto checked = input.check_text(text);
     if (checked) return text;
     const auto before = std::string_view(text).substr(0, *find_invalid_utf8(text));
     const auto line = std::to_string(std::ranges::count(before, '\n') + 1);
@@ -323,23 +301,8 @@ Result<std::string> Putting::read_body(const Context& context) const {
     return fail(Code::invalid, place + ": " + checked.error().message);
 }
 
-Status Putting::check_text(std::string_view text) const {
-    if (takes_bytes() || is_utf8(text)) return {};
-    return fail(Code::invalid,
-                std::string(not_utf8_message()) + "; --exact or --base64 sends any bytes");
-}
-
-Records Putting::kind_of_records() const {
-    if (has_nuls) return Records::nul_ended;
-    return has_lines && takes_bytes() ? Records::exact_lines : Records::text_lines;
-}
-
 Result<RecordReader> Putting::open_records(const Context& context) {
-    if (!has_rows) return RecordReader(context.in, kind_of_records(), deadline_);
-    auto table = CMQ_TRY(read_csv_file(context.in, csv, deadline_));
-    if (table.empty_rows > 0)
-        context.err << "cmq: skipped " << counted(table.empty_rows, "empty row") << '\n';
-    return RecordReader(std::move(table.rows));
+    return input.open(context.in, deadline_, context.err);
 }
 
 Status Putting::put_single(Context& context, Outbox& outbox) const {
@@ -354,7 +317,7 @@ Status Putting::put_stream(Context& context, client::Client& client, Progress::W
     const Status read = records ? send_stream(context, client, where, *records, outbox, interrupt)
                                 : tl::unexpected(records.error());
     const auto sent = outbox.finish();
-    if (records) say_skipped(context, *records);
+    if (records) input.say_skipped(*records, context.err);
     if (!read && (outbox.sent() > 0 || !outbox.unknown().empty()))
         context.err << "cmq: stopped; what follows message " << printable(outbox.reached())
                     << " was not sent\n";
@@ -374,21 +337,22 @@ Status Putting::send_stream(Context& context, client::Client& client, Progress::
         if (!record) {
             CMQ_TRY(outbox.send_waiting());
             const bool is_too_long = record.error().code == Code::invalid;
-            if (is_too_long) outbox.note_failure(position(number, records), record.error());
+            if (is_too_long)
+                outbox.note_failure(MessageInput::position(number, records), record.error());
             return tl::unexpected(record.error());
         }
         if (!*record && number == 1) return find(client);
         if (!*record) return outbox.send_waiting();
-        auto message = position(number, records);
+        auto message = MessageInput::position(number, records);
         if (number == 1)
             if (const auto begun = check_first_record(**record, records); !begun)
                 return fail(Code::invalid, name_of_input(context.in) + ", line " +
                                                std::to_string(message.line) + ": " +
                                                begun.error().message);
-        if (const auto filled = fill(context, std::move(**record), message))
+        if (const auto filled = input.fill(std::move(**record), common, message, context.err))
             CMQ_TRY(outbox.add(std::move(message)));
         else
-            outbox.note_failure(position(number, records), filled.error());
+            outbox.note_failure(MessageInput::position(number, records), filled.error());
         if (!records.has_more_now()) CMQ_TRY(outbox.send_waiting());
         if (progress.is_due()) progress.show(outbox.sent(), records.share());
         if (results_)
@@ -397,45 +361,10 @@ Status Putting::send_stream(Context& context, client::Client& client, Progress::
     }
 }
 
-Status Putting::check_first_record(std::string_view record, RecordReader& input) const {
+Status Putting::check_first_record(std::string_view record, RecordReader& records) const {
     const auto command = (path == "publish" ? "cmq publish " : "cmq send ") + shell_word(target);
-    if (has_lines && !is_exact) return check_lines_start(record, input, command);
-    return has_objects ? check_ndjson_start(record, input, command) : Status{};
-}
-
-OutgoingMessage Putting::position(std::uint64_t number, const RecordReader& records) {
-    OutgoingMessage message{{}, {}, number};
-    message.line = records.line();
-    return message;
-}
-
-Status Putting::fill_from_object(Context& context, std::string_view record,
-                                 OutgoingMessage& message) {
-    auto parsed = CMQ_TRY(parse_ndjson(record, common));
-    if (parsed.is_uncommitted) return fail(Code::invalid, uncommitted_line);
-    if (parsed.was_decoded && !std::exchange(has_warned_of_base64_, true))
-        context.err << "cmq: warning: from line " << message.line
-                    << " on, bodies with cmq.encoding=base64 are decoded, and lose that "
-                       "attribute; to keep both, add \"version\":1 to each line\n";
-    parsed.line = message.line;
-    adapt(context, parsed);
-    message.body = std::move(parsed.body);
-    message.options = std::move(parsed.options);
-    return complete(message);
-}
-
-Status Putting::fill(Context& context, std::string record, OutgoingMessage& message) {
-    if (has_objects) return fill_from_object(context, record, message);
-    CMQ_TRY(check_text(record));
-    message.body = std::move(record);
-    message.options = common;
-    return complete(message);
-}
-
-void Putting::say_skipped(const Context& context, const RecordReader& records) const {
-    if (const auto skipped = records.lines_of_blanks(); skipped > 0)
-        context.err << "cmq: skipped " << counted(skipped, "line") << " of blanks"
-                    << (has_lines ? "; --exact sends such lines\n" : "\n");
+    if (input.has_lines && !input.is_exact) return check_lines_start(record, records, command);
+    return input.has_objects ? check_ndjson_start(record, records, command) : Status{};
 }
 
 }  // namespace cmq::cmd

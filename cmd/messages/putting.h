@@ -4,7 +4,7 @@
 #include "cli/cli.h"
 #include "cli/input.h"
 #include "cli/interrupt.h"
-#include "cli/replace/csv_file.h"
+#include "flow/send/message_input.h"
 #include "flow/send/outgoing.h"
 #include "flow/send/results.h"
 
@@ -22,18 +22,13 @@ struct Putting : Command {
     std::optional<std::string> body;
     std::optional<std::filesystem::path> file;
     client::SendOptions common;  // apply to all messages; see parse_ndjson for a line's own
-    bool has_lines = false, has_nuls = false, has_objects = false, is_base64 = false;
-    bool is_exact = false;
-    bool has_rows = false;  // --csv was given
-    CsvRules csv;
+    MessageInput input;
 
     virtual Outbox::Target to() const = 0;
     /// Fails with `not_found` if the destination queue or topic does not exist.
     virtual Status find(client::Client& client) const = 0;
     /// Returns whether batches are sent one at a time, which keeps their order, or are pipelined.
     virtual Outbox::Pace pace(Context&, client::Client&) { return Outbox::Pace::ahead; }
-    /// Lets a subclass modify each message of an NDJSON input before it is sent.
-    virtual void adapt(Context&, OutgoingMessage&) {}
     /// Sends the input and prints the message ids. Called after the options have been checked.
     virtual Status deliver(Context& context, Form form);
 
@@ -48,7 +43,6 @@ protected:
 
     ResultCollector* results_ = nullptr;  // collects the workers' results; set while jobs are sent
 
-    bool is_stream() const { return has_lines || has_nuls || has_objects || has_rows; }
     /// Connects and sends the input. Errors after connecting are returned in `Sent::finished`.
     Result<Sent> put(Context& context, Progress::Where where, Outbox::Stored stored);
     /// Does that, and prints the ids.
@@ -58,7 +52,6 @@ protected:
     void say_reading(const Context& context) const;
     /// Returns the only message, from the argument, the file or standard input.
     Result<OutgoingMessage> read_single(const Context& context) const;
-    /// Opens the input. A CSV table is read and checked whole, so that a bad one sends nothing.
     virtual Result<RecordReader> open_records(const Context& context);
     Deadline deadline() const { return deadline_; }
     Status put_single(Context& context, Outbox& outbox) const;
@@ -66,40 +59,23 @@ protected:
     Status put_stream(Context& context, client::Client& client, Progress::Where where,
                       Outbox& outbox, const Interrupt& interrupt);
     /// Refuses a `record` that is only the first line of a multi-line JSON document. To advise
-    /// on a refusal, it may consume more of `input`.
-    virtual Status check_first_record(std::string_view record, RecordReader& input) const;
-    /// Returns a blank message with the record's `number` and line number, for error reports.
-    static OutgoingMessage position(std::uint64_t number, const RecordReader& records);
-    /// Fills in the body and the send options of `message` from the input `record`. It works in
-    /// place, because a message is costly to move.
-    Status fill(Context& context, std::string record, OutgoingMessage& message);
-    void say_skipped(const Context& context, const RecordReader& records) const;
+    /// on a refusal, it may consume more of `records`.
+    Status check_first_record(std::string_view record, RecordReader& records) const;
 
 private:
     const std::string object_;  // the help text that describes one JSON object of --ndjson input
     Deadline deadline_;
-    bool has_warned_of_base64_ = false;
-    std::string trace_parent_, trace_state_;  // the W3C trace context; empty: none
 
-    bool takes_bytes() const { return is_exact || is_base64; }
     /// Checks the input options. Refuses to read a terminal, as the body was probably forgotten.
     Status check(const Context& context) const;
     /// Refuses arguments that are not UTF-8, or that were probably meant as something else.
     Status check_arguments(const Context& context) const;
-    /// Reads the W3C trace context from $TRACEPARENT and $TRACESTATE.
-    void read_trace_context();
-    /// Adds the trace context to `message` and, with --base64, encodes its body.
-    Status complete(OutgoingMessage& message) const;
     bool has_literal_body(const Context& context) const;
     Result<std::string> read_body(const Context& context) const;
-    /// Refuses invalid UTF-8, which is usually a mistake, unless --exact or --base64 was given.
-    Status check_text(std::string_view text) const;
-    Records kind_of_records() const;
     /// Sends `records` in batches, each as soon as it is full or no further input is available.
     /// Returns the error that stopped the sending. Failed messages are also counted in `outbox`.
     Status send_stream(Context& context, client::Client& client, Progress::Where where,
                        RecordReader& records, Outbox& outbox, const Interrupt& interrupt);
-    Status fill_from_object(Context& context, std::string_view record, OutgoingMessage& message);
 };
 
 }  // namespace cmq::cmd

@@ -1,5 +1,4 @@
 // `cmq receive` takes messages out of a queue.
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -9,7 +8,6 @@
 #include "cli/access.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
-#include "cli/temporary_broker.h"
 #include "cli/webhook.h"
 #include "cmd/commands.h"
 #include "config/values.h"
@@ -28,24 +26,6 @@ constexpr broker::Range failing_exit_statuses{1, 255, 1};
 constexpr broker::Range lambda_batch{1, 10, 10}, plain_batch{1, 1'000, 1};
 
 bool is_runnable(const std::string& name) { return check_program(name).has_value(); }
-
-/// Raises the soft limit, with a margin for connections to further nodes. Programs inherit it, and
-/// some slow down with a huge limit, so it does not simply rise to the hard one.
-void reserve_open_files(std::uint32_t parallel, const JobRules& rules, std::ostream& err) {
-    // A slot has two connections, three pipes and a process. A function also has a server.
-    const rlim_t each = rules.lambda && rules.lambda->runtime != Runtime::none ? 12 : 6;
-    const rlim_t shared = 64, needed = shared + each * parallel;
-    rlimit limit{};
-    if (parallel == 1 || ::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-    const rlimit raised{std::clamp(3 * needed, limit.rlim_cur, limit.rlim_max), limit.rlim_max};
-    if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
-    if (limit.rlim_cur >= needed) return;
-    const auto fitting = (std::max(limit.rlim_cur, shared + each) - shared) / each;
-    err << "cmq: warning: with all slots busy, --parallel " << parallel << " needs up to " << needed
-        << " open files, but the limit is " << limit.rlim_cur
-        << "; raise it (ulimit -n, or LimitNOFILE= in a unit), or use --parallel " << fitting
-        << '\n';
-}
 
 /// The common part of `receive` and `subscribe`: prints messages, or runs a program for each.
 struct Taking : Command {
@@ -150,9 +130,7 @@ struct Taking : Command {
                                   has_program() ? kill_children : nullptr);
         const bool shares_output = rules.together == Together::none && rules.output_to.empty();
         Progress progress(context.err,
-                          rules.is_part_of_run ? Progress::Where::nowhere
-                          : shares_output      ? context.progress_beside_results()
-                                               : context.progress(),
+                          shares_output ? context.progress_beside_results() : context.progress(),
                           has_program() ? "done" : "received");
         const Environment environment{system_scheduler(), interrupt, progress};
         auto consumed =
@@ -168,9 +146,7 @@ struct Taking : Command {
 
     /// Call it before a client starts its threads.
     Status prepare_for_programs(const Context& context) {
-        rules.is_part_of_run = std::getenv(part_of_run_variable) != nullptr;
-        ::unsetenv(part_of_run_variable);
-        if (!rules.is_part_of_run) context.pass_namespace_to_jobs();
+        context.pass_namespace_to_jobs();
         return has_program() ? leave_process_one() : Status{};
     }
 

@@ -1,6 +1,4 @@
 // `cmq send` and `cmq import` put messages into a queue.
-#include "cmd/messages/send.h"
-
 #include <unistd.h>
 
 #include <algorithm>
@@ -16,6 +14,7 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
+#include "cmd/messages/putting.h"
 #include "config/times.h"
 #include "flow/inspect/observing.h"
 #include "flow/send/ndjson.h"
@@ -23,17 +22,44 @@
 namespace cmq::cmd {
 namespace {
 
-/// Refuses to pass off the results of an earlier batch as new ones.
-tl::unexpected<Error> nothing_ran(const broker::TicketCounts& old, const std::string& why) {
-    const std::chrono::seconds age{old.unchanged_for.value_or(old.age)};
-    return fail(Code::exists,
-                "nothing ran: ticket " + in_quotes(old.name) + ' ' + why + ", and is " +
-                    to_table_text(age) +
-                    " old. To run only the lines that it lacks, and print all results, "
-                    "add --resume; to start afresh, add --rerun");
-}
+struct Send : Putting {
+    std::optional<std::string> at;
+    bool wants_results = false, reruns = false, resumes = false, supersedes = false;
+    ResultOptions result_options;
+    broker::Attributes settings;  // of the queue, if `pace` could read them
 
-}  // namespace
+    using Putting::Putting;
+    Send();
+
+    void describe(Arguments& arguments) override;
+    Status run(Context& context) override;
+    Outbox::Target to() const override;
+    Status find(client::Client& client) const override;
+    /// Warns when the queue ignores groups or priorities.
+    Outbox::Pace pace(Context& context, client::Client& client) override;
+    Status deliver(Context& context, Form form) override;
+
+private:
+    void describe_table(Arguments& arguments);
+    void describe_ticket(Arguments& arguments);
+    Status imply_results();
+    Status check_ticket() const;
+    Status supersede(Context& context, Form form);
+    /// Sends the input as jobs, and prints their results.
+    Status send_jobs(Context& context, Form form, client::Client& client,
+                     const Interrupt& interrupt);
+    /// Returns what the ticket has from earlier commands, unless that is to be replaced.
+    Result<broker::TicketCounts> prepare_ticket(Context& context, client::Client& client);
+    Status send_named(Context& context, client::Client& client, ResultCollector& results);
+    Status read_jobs(Context& context, ResultCollector& results, BatchSender& sender);
+    Status add_job(BatchSender& sender, OutgoingMessage job);
+
+    std::optional<JobMatcher> matcher_;  // with --resume, it sees each line
+};
+
+tl::unexpected<Error> refuse_old_results(const broker::TicketCounts& old, const std::string& why) {
+    return nothing_ran(old.name, why, std::chrono::seconds{old.unchanged_for.value_or(old.age)});
+}
 
 Send::Send()
     : Putting("send", "Send messages to a queue and print their ids",
@@ -41,13 +67,13 @@ Send::Send()
               R"("attributes":{"name":"value"}})") {}
 
 void Send::describe_table(Arguments& arguments) {
-    arguments.flag("--csv", has_rows,
+    arguments.flag("--csv", input.has_rows,
                    "send each row of a table of up to 16 MiB as a message, for cmq receive "
                    "--replace --csv; nothing is sent if a row is malformed");
-    arguments.flag("--skip-header", csv.skips_header, "with --csv, do not send the first row")
+    arguments.flag("--skip-header", input.csv.skips_header, "with --csv, do not send the first row")
         .goes_with("--csv");
     arguments
-        .option("--colsep", csv.separator,
+        .option("--colsep", input.csv.separator,
                 "with --csv, the regular expression between the table's columns, such as ';' "
                 "or '\\t' (default: the comma, semicolon, tab or bar that fits every row)")
         .placeholder("REGEX")
@@ -123,10 +149,11 @@ void Send::describe(Arguments& arguments) {
 }
 
 Outbox::Pace Send::pace(Context& context, client::Client& client) {
-    if (!is_stream() && common.group.empty() && common.priority == 0) return Outbox::Pace::single;
+    if (!input.is_stream() && common.group.empty() && common.priority == 0)
+        return Outbox::Pace::single;
     const auto queue = client.queue(target);  // an error comes again with the first message
     if (queue) settings = queue->attributes;
-    if (queue) csv.row_bytes_max = static_cast<std::size_t>(settings.max_message_bytes);
+    if (queue) input.csv.row_bytes_max = static_cast<std::size_t>(settings.max_message_bytes);
     const bool is_fifo = queue && queue->attributes.fifo;
     if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
         context.err << "cmq: \"" << printable(target)
@@ -178,7 +205,7 @@ Outbox::Target Send::to() const {
             .attempt = "send to",
             .call = call,
             .batch_max = broker::long_batch.most,
-            .checks_follows = is_stream()};
+            .checks_follows = input.is_stream()};
 }
 
 Status Send::deliver(Context& context, Form form) {
@@ -223,7 +250,7 @@ Status Send::check_ticket() const {
 /// Stores first, and cancels only lower ids. So the newest of two racing senders survives, and a
 /// crash costs an extra run, never the last one.
 Status Send::supersede(Context& context, Form form) {
-    if (is_stream() || wants_results || common.group.empty() || !common.dedup_id.empty())
+    if (input.is_stream() || wants_results || common.group.empty() || !common.dedup_id.empty())
         return fail(Code::invalid,
                     "--supersede takes one message and a --group that is not empty, but no "
                     "--results and no --dedup-id");
@@ -254,17 +281,13 @@ Status Send::supersede(Context& context, Form form) {
     return {};
 }
 
-Status Send::load_matcher(client::Client& client) {
-    client::Ticket ticket(client, target, common.ticket);
-    matcher_ = CMQ_TRY(explain(client, "send to", target, JobMatcher::load(ticket)));
-    return {};
-}
-
 Result<broker::TicketCounts> Send::prepare_ticket(Context& context, client::Client& client) {
     const auto tickets =
         CMQ_TRY(explain(client, "send to", target, client::Ticket::list(client, target)));
     const auto old = std::ranges::find(tickets, common.ticket, &broker::TicketCounts::name);
-    if (resumes) CMQ_TRY(load_matcher(client));
+    if (client::Ticket ticket(client, target, common.ticket); resumes)
+        matcher_.emplace(
+            CMQ_TRY(explain(client, "send to", target, JobMatcher::list_jobs(ticket))));
     if (old == tickets.end() || (reruns && old->has_ended())) return broker::TicketCounts{};
     if (resumes) {
         // Earlier failures do not halt this input. A send would set the limit, but there may be
@@ -278,7 +301,7 @@ Result<broker::TicketCounts> Send::prepare_ticket(Context& context, client::Clie
             CMQ_TRY(client::Ticket(client, target, old->name).set_halt(limit));
         return *old;
     }
-    if (old->has_ended()) return nothing_ran(*old, "has ended");
+    if (old->has_ended()) return refuse_old_results(*old, "has ended");
     if (old->finished > 0)
         context.err << "cmq: ticket " << in_quotes(old->name) << ": " << old->finished << " of "
                     << counted(old->jobs, "job") << " finished earlier and will not run again\n";
@@ -293,12 +316,10 @@ Status Send::send_named(Context& context, client::Client& client, ResultCollecto
     say_reading(context);
     using enum BatchSender::Start;
     BatchSender sender(results, reruns && earlier.jobs == 0 ? afresh : resume, earlier.jobs);
-    const NamedBatch batch{context, client, results, sender};
-    auto read = read_jobs(batch);
+    const auto read = read_jobs(context, results, sender);
     if (read && resumes && earlier.jobs > 0)
         context.err << "cmq: ticket " << in_quotes(earlier.name) << ": " << matcher_->summary()
                     << '\n';
-    if (read) read = after_input(batch);
     auto ended = sender.finish(read);
     if (!ended && api::is(ended.error(), broker::Reason::ticket_conflict))
         ended.error().message +=
@@ -308,7 +329,7 @@ Status Send::send_named(Context& context, client::Client& client, ResultCollecto
                           results_command(context, target, common.ticket) + " --delete";
     else if (ended && !resumes && earlier.jobs > 0 && earlier.finished == earlier.jobs &&
              sender.sent() == earlier.jobs)
-        return nothing_ran(earlier, "had all these jobs");
+        return refuse_old_results(earlier, "had all these jobs");
     return ended;
 }
 
@@ -324,7 +345,7 @@ Status Send::send_jobs(Context& context, Form form, client::Client& client,
     auto outbox =
         open_outbox(context, client, [&results](auto, auto ids) { results.note_sent(ids); });
     results_ = &results;
-    auto sent = is_stream()
+    auto sent = input.is_stream()
                     ? put_stream(context, client, Progress::Where::nowhere, outbox, interrupt)
                     : put_single(context, outbox);
     results_ = nullptr;
@@ -345,41 +366,35 @@ Status Send::send_jobs(Context& context, Form form, client::Client& client,
     return finished;
 }
 
-Status Send::add_job(const NamedBatch& batch, OutgoingMessage job) {
-    const bool is_stored = matcher_ && matcher_->match(job.body, job.line);
-    CMQ_TRY(before_job(batch));
-    if (!resumes || !is_stored) return batch.sender.add(std::move(job));
-    batch.sender.skip();
+Status Send::add_job(BatchSender& sender, OutgoingMessage job) {
+    if (!matcher_ || !matcher_->match(job.body, job.line)) return sender.add(std::move(job));
+    sender.skip();
     return {};
 }
 
-Status Send::read_jobs(const NamedBatch& batch) {
-    auto& context = batch.context;
-    if (!is_stream()) {
+Status Send::read_jobs(Context& context, ResultCollector& results, BatchSender& sender) {
+    if (!input.is_stream()) {
         auto job = CMQ_TRY(read_single(context));
-        return add_job(batch, std::move(job));
+        return add_job(sender, std::move(job));
     }
     auto records = CMQ_TRY(open_records(context));
     for (std::uint64_t number = 1;; ++number) {
         auto record = CMQ_TRY(records.next());
         if (!record) break;
         if (number == 1) CMQ_TRY(check_first_record(*record, records));
-        auto job = position(number, records);
-        if (const auto filled = fill(context, std::move(*record), job); !filled)
-            return fail_in(has_nuls ? "job " + std::to_string(number)
-                                    : "line " + std::to_string(records.line()),
+        auto job = MessageInput::position(number, records);
+        if (const auto filled = input.fill(std::move(*record), common, job, context.err); !filled)
+            return fail_in(input.has_nuls ? "job " + std::to_string(number)
+                                          : "line " + std::to_string(records.line()),
                            filled.error());
-        CMQ_TRY(add_job(batch, std::move(job)));
-        if (!records.has_more_now()) CMQ_TRY(batch.sender.flush());
+        CMQ_TRY(add_job(sender, std::move(job)));
+        if (!records.has_more_now()) CMQ_TRY(sender.flush());
         if (!records.is_ended())
-            CMQ_TRY(batch.results.collect(
-                [&] { return records.has_more_now() || records.is_ended(); }));
+            CMQ_TRY(results.collect([&] { return records.has_more_now() || records.is_ended(); }));
     }
-    say_skipped(context, records);
+    input.say_skipped(records, context.err);
     return {};
 }
-
-namespace {
 
 Record send_record(const std::string& queue, std::uint64_t imported) {
     return {{{{"queue", "QUEUE"}, queue}, {{"imported", "IMPORTED"}, imported}}};
@@ -388,16 +403,16 @@ Record send_record(const std::string& queue, std::uint64_t imported) {
 /// `send --ndjson`, which counts in place of printing ids.
 struct Import final : Send {
     Import() : Send("import", "Send messages that were saved by cmq export", "") {
-        has_objects = true;
+        input.has_objects = true;
     }
     std::set<std::string_view> warnings;  // given so far
-    Descriptor input;
+    Descriptor source;
 
     /// Reads the input twice, so that nothing is stored if any line is an uncommitted transaction.
     Result<RecordReader> open_records(const Context& context) override {
-        input = CMQ_TRY(as_file(context.in, deadline()));
-        const auto start = ::lseek(input.get(), 0, SEEK_CUR);
-        RecordReader lines(input.get(), Records::text_lines, deadline());
+        source = CMQ_TRY(as_file(context.in, deadline()));
+        const auto start = ::lseek(source.get(), 0, SEEK_CUR);
+        RecordReader lines(source.get(), Records::text_lines, deadline());
         // The second reading reports a bad line, and stops where this one does.
         while (const auto line = lines.next().value_or(std::nullopt))
             if (line->find("uncommitted") != line->npos &&
@@ -405,8 +420,8 @@ struct Import final : Send {
                 return fail(Code::invalid, "nothing was imported; line " +
                                                std::to_string(lines.line()) + ": " +
                                                uncommitted_line);
-        ::lseek(input.get(), start, SEEK_SET);
-        return RecordReader(input.get(), Records::text_lines, deadline());
+        ::lseek(source.get(), start, SEEK_SET);
+        return RecordReader(source.get(), Records::text_lines, deadline());
     }
 
     /// An import into a FIFO queue keeps the order of the whole file, even across retries.
@@ -417,7 +432,7 @@ struct Import final : Send {
     }
 
     /// Says how the message will differ from the exported one.
-    void adapt(Context& context, OutgoingMessage& message) override {
+    void adapt(Context& context, OutgoingMessage& message) {
         if (!message.was_exported) return;
         const auto warn = [&](bool applies, std::string_view text) {
             if (applies && warnings.insert(text).second)
@@ -459,6 +474,7 @@ struct Import final : Send {
 
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
+        input.adapt = [&](OutgoingMessage& message) { adapt(context, message); };
         auto sent = CMQ_TRY(put(context, context.progress(), [](auto, auto) {}));
         std::error_code none;
         if (!sent.finished && sent.finished.error().code == Code::not_found &&

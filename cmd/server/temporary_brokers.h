@@ -1,4 +1,4 @@
-// cmd/server/temporary_brokers.h: the brokers of `cmq with` and `cmq run`, which end with those.
+// cmd/server/temporary_brokers.h: the brokers of `cmq with`, which end with that command.
 #pragma once
 
 #include <sys/types.h>

@@ -190,7 +190,6 @@ Result<std::vector<auth::Credential>> dev_keys(store::Files& files, const ServeO
 Status prepare_dev(store::Files& files, const ServeOptions& asked, LocalBroker& local) {
     auto& options = local.options;
     options.dev = true;
-    options.is_untraced = !config::environment_value(part_of_run_variable).empty();
     options.on_reset = [] { ::kill(::getpid(), reset_signal); };
     options.listen = "localhost";
     options.own_user_only = asked.listen.empty();

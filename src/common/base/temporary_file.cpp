@@ -14,8 +14,9 @@ Status append_to_temporary(Descriptor& file, std::string_view bytes) {
     const char* chosen = std::getenv("TMPDIR");
     const std::string directory = chosen != nullptr && *chosen != '\0' ? chosen : "/tmp";
     const auto failure = [&directory] {
-        return fail(Code::io, "a temporary file in " + directory + ": " +
-                                  std::generic_category().message(errno));
+        const auto code = errno == ENOSPC || errno == EDQUOT ? Code::disk_full : Code::io;
+        return fail(code, "a temporary file in " + directory + ": " +
+                              std::generic_category().message(errno));
     };
     if (!file.is_open()) {
         auto name = directory + "/cmq-XXXXXX";

@@ -9,7 +9,7 @@
 namespace cmq {
 
 /// Appends `bytes` to `file`. If that is not open, first creates it in $TMPDIR or /tmp, without a
-/// name. Fails with `io`, and names the directory.
+/// name. Fails with `disk_full` or `io`, and names the directory.
 Status append_to_temporary(Descriptor& file, std::string_view bytes);
 
 }  // namespace cmq

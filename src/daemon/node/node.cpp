@@ -248,7 +248,7 @@ Status Node::Parts::start_engine(std::uint64_t spare_descriptors) {
     engine_options.group.secret = random_bytes(32);
     engine_options.group.seed = random_number();
     engine_options.group.development = options.dev;
-    engine_options.group.traces_all = options.dev && !options.is_untraced;
+    engine_options.group.traces_all = options.dev;
     fit_into(CMQ_TRY(usable_bytes(*files, options.data)),
              options.dev ? std::nullopt : options.disk_reserve_bytes, engine_options);
     if (options.only_copies)  // A backup may use the whole disk, and fails if that is too small.

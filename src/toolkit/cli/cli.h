@@ -110,10 +110,6 @@ public:
     void take(const Arguments& arguments);
     /// For commands that run inside of another one.
     void take(GivenSettings settings) { given_ = std::move(settings); }
-    /// Adds a setting, as if it stood on the command line.
-    void give(std::string name, std::string value) {
-        given_.emplace_back(std::move(name), std::move(value));
-    }
     /// Returns the surroundings of the same command for the broker of another context.
     Context of_context(const std::string& name) const;
 

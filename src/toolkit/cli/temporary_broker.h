@@ -14,10 +14,6 @@
 
 namespace cmq::cmd {
 
-/// `cmq run` sets this variable for its broker, which then keeps no traces, and for its worker,
-/// which then leaves it to the sender to name failed jobs. No job sees it.
-inline constexpr auto part_of_run_variable = "_CMQ_PART_OF_RUN";
-
 /// Set for a temporary broker, which refuses a seed file that a lasting one would only warn of.
 inline constexpr auto temporary_broker_variable = "_CMQ_TEMPORARY_BROKER";
 

@@ -49,7 +49,6 @@ struct Options {
     std::string peer;  // host:port of another node, if all have moved; empty: none
     raft::Copies copies = raft::Copies::in_sync;
     bool dev = false;
-    bool is_untraced = false;            // A development broker traces only what has tracing on.
     bool remote_queue_metrics = false;   // /metrics names queues to other machines, too
     bool only_copies = false;            // gets no vote, and no answer waits for it: for a backup
     std::vector<auth::Credential> keys;  // of the file, at the start

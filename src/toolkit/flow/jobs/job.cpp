@@ -1,6 +1,7 @@
 #include "flow/jobs/job.h"
 
 #include <re2/re2.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -68,29 +69,9 @@ bool lacks_newline(const JobOptions& options, const std::string& body) {
            body.find('\n') == body.npos && is_plain_text(body);
 }
 
-JobRun not_run(const std::string& reason, std::size_t messages = 1) {
-    return {{.status = status_not_run},
-            std::vector(messages, std::optional(JobFailure{reason, reason}))};
-}
-
 Result<std::string> decoded_body(Coding coding, const client::Message& message) {
     return coding == Coding::base64 ? base64_decode(message.body)
                                     : Result<std::string>(message.body);
-}
-
-/// Puts the bodies of a plain batch in place of each {}, or else after the last word.
-std::vector<std::string> with_bodies(std::vector<std::string> words,
-                                     const std::vector<std::string>& bodies) {
-    if (std::ranges::count(words, "{}") == 0) words.emplace_back("{}");
-    std::vector<std::string> filled;
-    for (const auto& word : words) {
-        if (word == "{}") {
-            filled.insert(filled.end(), bodies.begin(), bodies.end());
-        } else {
-            filled.push_back(word);
-        }
-    }
-    return filled;
 }
 
 /// For one run.
@@ -120,6 +101,7 @@ private:
     /// Returns whether the standard output of a run with this end becomes a message or a result.
     bool is_stored(const client::Message& message, const ChildEnd& end) const {
         if (function_ != nullptr) return false;
+        if (options_.on_output) return true;
         return message.output_bytes_max > 0 || (end.is_good() && !options_.rules.output_to.empty());
     }
     OutputReader output_reader(const client::Message& message);
@@ -161,12 +143,15 @@ Result<JobRun> JobRunner::run_for_bodies(std::span<const client::Message> messag
         for (const auto& body : bodies)
             child.input.append(body).append(lacks_newline(options_, body) ? "\n" : "");
     } else if (has_several_bodies_) {
-        child.words = with_bodies(child.words, bodies);
+        auto filled = options_.rules.placeholders.fill_batch(child.words, bodies);
+        if (!filled) return not_run(filled.error().message, messages.size());
+        child.words = *std::move(filled);
     } else if (bodies[0].find('\0') == std::string::npos) {
         // A count of our own would give the same number to the jobs of two workers.
         const auto number = message.job > 0 ? std::to_string(message.job) : message.id;
-        auto filled =
-            options_.rules.placeholders.fill(child.words, {bodies[0], number, options_.slot});
+        auto filled = options_.rules.placeholders.fill(
+            child.words, {bodies[0], number, options_.slot},
+            [](const std::string& name) { return check_program(name).has_value(); });
         if (!filled) return not_run(filled.error().message);
         if (filled->empty()) {
             environment_.progress.say("skipped job " + job_name(message) +
@@ -226,6 +211,7 @@ Result<JobRun> JobRunner::run_for_batch(std::span<const client::Message> message
 }
 
 OutputReader JobRunner::output_reader(const client::Message& message) {
+    if (options_.on_output) return options_.on_output;
     const auto& rules = options_.rules;
     const auto most = rules.output_to.empty() ? message.output_bytes_max : rules.output_bytes_max();
     if (most > 0)
@@ -372,9 +358,12 @@ std::optional<JobFailure> JobRunner::await(Child& child, const client::Message& 
         input_read_ = end->input_read;
         if (!end->is_output_open || !is_stored(message, *end))
             return end->is_good() ? std::nullopt : std::optional(failure_of(*end));
-        if (environment_.interrupt.wait_for({}))
-            return JobFailure{"output not ended", "its standard output was still open",
-                              JobFailure::Kind::uncounted};
+        if (environment_.interrupt.wait_for({})) {
+            JobFailure failure{"output not ended", "its standard output was still open",
+                               JobFailure::Kind::uncounted};
+            // What the processes went on printing would land among the outputs of other jobs.
+            return options_.on_output ? stop(child, std::move(failure)) : failure;
+        }
         if (!std::exchange(has_announced, true))
             environment_.progress.say(
                 "job " + job_name(message) +
@@ -409,6 +398,11 @@ JobFailure JobRunner::stop(Child& child, JobFailure failure) const {
 }
 
 }  // namespace
+
+JobRun not_run(const std::string& reason, std::size_t messages) {
+    return {{.status = status_not_run},
+            std::vector(messages, std::optional(JobFailure{reason, reason}))};
+}
 
 std::string_view obstacle_to_sharing(const JobRules& rules, Coding coding,
                                      const client::Message& message) {
@@ -459,27 +453,22 @@ std::string job_name(const client::KnownMessage& message) {
     return in_quotes(printable(body.substr(0, end)) + "...");
 }
 
-std::string job_log_lines(const std::string& queue, std::span<const client::Message> messages,
-                          const JobRun& run, Stamp started) {
-    std::string lines;
-    for (std::size_t at = 0; at < messages.size(); ++at) {
-        const auto& message = messages[at];
-        const bool is_text = is_utf8(message.body);
-        Record record;
-        const auto add = [&record](const char* key, Value value) {
-            record.fields.emplace_back(Column{key, ""}, std::move(value));
-        };
-        add("started", started);
-        add("queue", queue);
-        add("id", message.id);
-        add(is_text ? "body" : "body_base64", is_text ? message.body : base64_encode(message.body));
-        add("attempt", message.receives);
-        add("status", run.report.status);
-        add("duration_ms", std::int64_t{run.report.duration.count()});
-        add("reason", or_none(run.failures[at].value_or(JobFailure{}).reason));
-        lines += json_line(record, Standing::alone) + '\n';
-    }
-    return lines;
+/// Raises the soft limit, with a margin for connections to further nodes. Programs inherit it, and
+/// some slow down with a huge limit, so it does not simply rise to the hard one.
+void reserve_open_files(std::uint32_t parallel, const JobRules& rules, std::ostream& err) {
+    // A slot has two connections, three pipes and a process. A function also has a server.
+    const rlim_t each = rules.lambda && rules.lambda->runtime != Runtime::none ? 12 : 6;
+    const rlim_t shared = 64, needed = shared + each * parallel;
+    rlimit limit{};
+    if (parallel == 1 || ::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+    const rlimit raised{std::clamp(3 * needed, limit.rlim_cur, limit.rlim_max), limit.rlim_max};
+    if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
+    if (limit.rlim_cur >= needed) return;
+    const auto fitting = (std::max(limit.rlim_cur, shared + each) - shared) / each;
+    err << "cmq: warning: with all slots busy, --parallel " << parallel << " needs up to " << needed
+        << " open files, but the limit is " << limit.rlim_cur
+        << "; raise it (ulimit -n, or LimitNOFILE= in a unit), or use --parallel " << fitting
+        << '\n';
 }
 
 }  // namespace cmq::cmd

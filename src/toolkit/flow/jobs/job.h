@@ -13,6 +13,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <ostream>
 #include <span>
 #include <string>
 #include <string_view>
@@ -57,9 +58,8 @@ struct JobRules {
     bool has_one_output = false;  // cmq's standard output and standard error are the same file.
     /// The most bodies that a plain program gets, as lines or arguments; unset: one, as it is.
     std::optional<std::uint32_t> batch_size{};
-    bool has_terminal = false;    // A person reads cmq's standard error.
-    bool sends_lines = false;     // Each line of the output becomes a message of `output_to`.
-    bool is_part_of_run = false;  // The sender shares cmq's standard error, and names failed jobs.
+    bool has_terminal = false;  // A person reads cmq's standard error.
+    bool sends_lines = false;   // Each line of the output becomes a message of `output_to`.
 
     /// Returns the most output that is kept for `output_to`; a single body may have a line end.
     std::size_t output_bytes_max() const {
@@ -79,6 +79,7 @@ struct JobOptions {
     WriteOutput write = write_fully;
     std::uint64_t slot = 1;  // the number of this job's slot among those that run in parallel
     std::function<bool()> is_cancelled = [] { return false; };  // is polled during the run
+    OutputReader on_output{};  // If it is set, it gets all of the job's standard output.
     /// Lets only one of all slots say that the program does not read its input.
     std::shared_ptr<std::once_flag> unread_hint = std::make_shared<std::once_flag>();
 };
@@ -101,6 +102,9 @@ struct JobRun {
     bool may_have_printed = false;  // The job may have written to cmq's standard output.
     bool is_cancelled = false;      // The program was stopped, and its only message has a failure.
 };
+
+/// Returns the failed run of `messages` for which no program can be started.
+JobRun not_run(const std::string& reason, std::size_t messages = 1);
 
 inline tl::unexpected<Error> stream_closed(const std::string& name) {
     return fail(Code::io, "standard " + name + " is closed; nothing more is received");
@@ -126,8 +130,7 @@ std::optional<client::RunReport> report_for(const client::Message& message, cons
 /// Returns a job's name for output: the start of its body in quotes, safe for a terminal.
 std::string job_name(const client::KnownMessage& message);
 
-/// Returns the job log's JSON lines, one per message, for a run that began at `started`.
-std::string job_log_lines(const std::string& queue, std::span<const client::Message> messages,
-                          const JobRun& run, Stamp started);
+/// Raises the limit on open files for `parallel` slots, and warns if it stays too low.
+void reserve_open_files(std::uint32_t parallel, const JobRules& rules, std::ostream& err);
 
 }  // namespace cmq::cmd

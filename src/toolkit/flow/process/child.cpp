@@ -239,6 +239,30 @@ private:
     PipeEnds pipe_;
 };
 
+/// The watchdog takes us for its program, and finds our descendants by a mark that they inherit.
+class OwnWatchdog final : public SharedWatchdog {
+public:
+    Status begin() {
+        if (!ProcessTree::check_available()) return {};
+        CMQ_TRY(watchdog_.emplace().start(mark_));
+        if (!watchdog_->enrol()) return cannot("start a watchdog");
+        ::setenv(run_marks_variable, marks_with(mark_).c_str(), 1);
+        return {};
+    }
+
+    void stop_all() override {
+        if (!watchdog_) return;
+        watchdog_.reset();
+        ProcessTree tree(mark_);
+        tree.signal(SIGTERM);
+        if (!tree.ends_within(Child::grace_default)) tree.signal(SIGKILL);
+    }
+
+private:
+    std::string mark_ = hex_encode(random_bytes(16));
+    std::optional<ChildWatchdog> watchdog_;
+};
+
 class ChildProcess final : public PolledChild {
 public:
     ChildProcess(pid_t id, std::string mark, Descriptor ended, ChildInput input, ChildStream output,
@@ -397,6 +421,12 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
 }
 
 void kill_children() { ChildProcess::kill_all(); }
+
+Result<std::unique_ptr<SharedWatchdog>> SharedWatchdog::start() {
+    auto watchdog = std::make_unique<OwnWatchdog>();
+    CMQ_TRY(watchdog->begin());
+    return std::unique_ptr<SharedWatchdog>(std::move(watchdog));
+}
 
 bool run_as_watchdog() {
     const char* mark = std::getenv(watchdog_variable);

@@ -107,6 +107,18 @@ using StartChild = std::function<Result<std::unique_ptr<Child>>(const ChildOptio
 /// Kills all programs that start_child has started or will start, with descendants. Thread-safe.
 void kill_children();
 
+/// One watchdog for all programs that we start from now on, and their descendants. It kills them if
+/// we die, even of SIGKILL. They are left alone once this object is destroyed.
+class SharedWatchdog {
+public:
+    /// Changes our environment, so call it before any thread starts. Without /proc, only the
+    /// programs themselves die with us. Fails with Code::io.
+    static Result<std::unique_ptr<SharedWatchdog>> start();
+    virtual ~SharedWatchdog() = default;
+    /// Dismisses the watchdog, sends SIGTERM to what still runs, and SIGKILL after a grace period.
+    virtual void stop_all() = 0;
+};
+
 /// Returns false unless this process was started as a watchdog. A watchdog monitors cmq, kills
 /// cmq's child program if cmq dies, and then returns true.
 bool run_as_watchdog();

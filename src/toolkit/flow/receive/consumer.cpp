@@ -1,7 +1,5 @@
 #include "flow/receive/consumer.h"
 
-#include <fcntl.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
@@ -14,6 +12,7 @@
 #include "base/text.h"
 #include "cli/errors.h"
 #include "config/values.h"
+#include "flow/jobs/job_log.h"
 #include "flow/receive/job_handler.h"
 #include "flow/receive/printer.h"
 #include "flow/receive/requests.h"
@@ -96,14 +95,7 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
                          const WriteOutput& write) {
     CMQ_CHECK(!options_.program.empty());
     const auto& rules = options_.rules;
-    Descriptor log;
-    if (!rules.log.empty()) {
-        log =
-            Descriptor(::open(rules.log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666));
-        if (!log.is_open())
-            return fail(Code::io,
-                        "cannot open " + rules.log.string() + ": " + std::strerror(errno));
-    }
+    const auto log = CMQ_TRY(open_job_log(rules.log));
     auto parts = common_parts();
     parts.rules.use = receiving::Rules::Use::run;
     parts.rules.slots = options_.parallel;
@@ -116,7 +108,6 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     }
     parts.rules.worker_id = options_.broker.signer.worker_id;
     parts.rules.lambda = rules.lambda;
-    parts.rules.names_failures = !rules.is_part_of_run;
     parts.rules.prints_output = rules.output_to.empty() && !rules.lambda;
     receiving::OwnTimeouts own_timeouts(options_.queue);
     if (rules.lambda && rules.lambda->runtime != Runtime::scf) parts.own_timeouts = &own_timeouts;

@@ -9,6 +9,7 @@
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "flow/jobs/job_log.h"
 #include "flow/receive/stage_output.h"
 
 namespace cmq::cmd::receiving {
@@ -28,7 +29,7 @@ Answered::Answer JobHandler::start(Start task) {
     if (auto& run = answer.run) {
         await_reader(*run);
         const auto stored = store_output(answer.task.keys.front(), messages.front(), *run);
-        const auto logged = log(messages, *run, started);
+        const auto logged = write_job_log(options_.log, options_.job, messages, *run, started);
         answer.status = !run->printed ? run->printed : !stored ? stored : logged;
         if (run->is_cancelled)
             keep_cancelled_output(messages.front(), *run);
@@ -127,17 +128,6 @@ void JobHandler::keep_cancelled_output(const client::Message& message, const Job
     if (prints && !run.report.output.empty())
         print_unstored({run.report.output, "warning: the output of the cancelled job " +
                                                job_name(message) + " was not stored"});
-}
-
-/// One write appends the lines, so that several workers can share the file.
-Status JobHandler::log(const std::vector<client::Message>& messages, const JobRun& run,
-                       Stamp started) const {
-    if (options_.log < 0) return {};
-    const auto written =
-        write_fully(options_.log, job_log_lines(options_.job.queue, messages, run, started));
-    if (written) return {};
-    return fail(Code::io, "cannot write to " + options_.job.rules.log.string() + ": " +
-                              written.error().message);
 }
 
 /// Asks the broker for what decides the retry of a failed job: the queue's attributes, which may

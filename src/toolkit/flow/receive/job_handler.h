@@ -43,8 +43,6 @@ private:
     Status send_output(Key key, const client::Message& job, const client::RunReport& run);
     Status store_output(Key key, const client::Message& message, JobRun& run);
     void keep_cancelled_output(const client::Message& message, const JobRun& run);
-    Status log(const std::vector<client::Message>& messages, const JobRun& run,
-               Stamp started) const;
     void examine_failures(const std::vector<client::Message>& messages, JobEnded& answer);
 
     Shell& shell_;

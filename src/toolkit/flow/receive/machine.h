@@ -71,7 +71,6 @@ struct Rules {
     std::optional<LambdaRules> lambda{};
     /// Print each job's output, unless the message's sender asked to get it back as a result.
     bool prints_output = false;
-    bool names_failures = true;
     /// Set for the batches of a plain program: returns why a message may not share a run.
     std::function<std::string_view(const client::Message&)> obstacle_to_sharing{};
     std::size_t run_bytes_max = SIZE_MAX;  // of all bodies in such a run

@@ -58,9 +58,7 @@ void end_cancelled_job(State& state, Key key, const JobFailure& failure) {
     const auto& message = *state.table.at(key).message;
     state.jobs.tally.note_run(message, true, state.now.steady);
     state.jobs.tally.note_left(message, {broker::outcomes::gone}, true, state.now.steady);
-    if (state.rules.names_failures)
-        say(state,
-            "message " + message.id + ": " + failure.text + " (job " + job_name(message) + ')');
+    say(state, "message " + message.id + ": " + failure.text + " (job " + job_name(message) + ')');
     forget(state, key);
 }
 
@@ -176,7 +174,7 @@ void note_health(State& state, const client::Message& first, const JobRun& run) 
         state.jobs.back_off.pause = std::clamp(2 * state.jobs.back_off.pause, shortest, longest);
     state.jobs.back_off.until = state.now.steady + state.jobs.back_off.pause;
     state.jobs.back_off.is_alone = false;
-    if (was_suspect || !state.rules.names_failures) return;
+    if (was_suspect) return;
     say_news(
         state,
         std::string(
@@ -294,7 +292,7 @@ bool report_release(State& state, Held& held, const Released& answer) {
         *held.message, lease, wants_dead_letter || (task.failure && is_spent(state, *held.message)),
         ready_again);
     if (state.rules.worker_id != 0) expect_retry(state, held.slot, ready_again + withheld_briefly);
-    if (held.line.empty() || !state.rules.names_failures) return true;
+    if (held.line.empty()) return true;
     auto text = outcome_text(lease);
     if (is_invalid) text = "its lease had already ended";
     if (!outcome && !is_invalid)

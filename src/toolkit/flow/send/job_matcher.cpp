@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <tuple>
+#include <utility>
 
 #include "api/errors.h"
 #include "base/hash.h"
@@ -10,12 +11,12 @@
 
 namespace cmq::cmd {
 
-Result<JobMatcher> JobMatcher::load(client::Ticket& ticket) {
-    JobMatcher matcher;
-    auto& jobs = matcher.jobs_;
+Result<std::vector<JobMatcher::Job>> JobMatcher::list_jobs(client::Ticket& ticket) {
+    std::vector<Job> jobs;
     for (bool has_more = true; has_more;) {
         const auto page = ticket.digests_after(jobs.size());
-        if (!page && api::is(page.error(), broker::Reason::ticket_missing)) return JobMatcher();
+        if (!page && api::is(page.error(), broker::Reason::ticket_missing))
+            return std::vector<Job>();
         CMQ_TRY(page);
         if (jobs.empty()) jobs.reserve(page->jobs);
         for (std::size_t at = 0; at < page->digests.size(); ++at) {
@@ -27,29 +28,34 @@ Result<JobMatcher> JobMatcher::load(client::Ticket& ticket) {
                 return fail(Code::corrupt, "the broker's list of jobs is malformed");
             jobs.push_back(
                 {*digest, static_cast<std::uint32_t>(jobs.size() + 1), static_cast<State>(state)});
-            ++matcher.unmatched_.at(state);
         }
         has_more = !page->digests.empty() && jobs.size() < page->jobs;
     }
-    std::ranges::sort(jobs, {}, [](const Job& job) { return std::tuple(job.digest, job.number); });
-    return matcher;
+    return jobs;
 }
 
-bool JobMatcher::match(std::string_view body, std::uint64_t line) {
-    const auto equal = std::ranges::equal_range(jobs_, xxh3(body), {}, &Job::digest);
+JobMatcher::JobMatcher(std::vector<Job> jobs) : jobs_(std::move(jobs)) {
+    std::ranges::sort(jobs_, {}, [](const Job& job) { return std::tuple(job.digest, job.number); });
+    for (const auto& job : jobs_) ++unmatched_.at(static_cast<std::size_t>(job.state));
+}
+
+const JobMatcher::Job* JobMatcher::take(std::uint64_t digest) {
+    const auto equal = std::ranges::equal_range(jobs_, digest, {}, &Job::digest);
     const auto job = std::ranges::partition_point(equal, &Job::is_matched);
-    const auto number = static_cast<std::uint32_t>(line > 0 ? line : lines_.size() + 1);
-    if (job == equal.end()) {
-        const auto added = lines_.size() - matched_;
-        lines_.push_back({static_cast<std::uint32_t>(jobs_.size() + added + 1), number});
-        return false;
-    }
+    if (job == equal.end()) return nullptr;
     job->is_matched = true;
     ++matched_;
     if (job->state == State::succeeded || job->state == State::failed) ++matched_and_ended_;
     --unmatched_.at(static_cast<std::size_t>(job->state));
-    lines_.push_back({job->number, number});
-    return true;
+    return &*job;
+}
+
+bool JobMatcher::match(std::string_view body, std::uint64_t line) {
+    const auto number = static_cast<std::uint32_t>(line > 0 ? line : lines_.size() + 1);
+    const auto next = static_cast<std::uint32_t>(jobs_.size() + lines_.size() - matched_ + 1);
+    const auto* job = take(xxh3(body));
+    lines_.push_back({job != nullptr ? job->number : next, number});
+    return job != nullptr;
 }
 
 std::uint64_t JobMatcher::count_unmatched(State state) const {
@@ -64,15 +70,9 @@ std::vector<std::uint64_t> JobMatcher::list_unmatched(State state) const {
     return numbers;
 }
 
-bool JobMatcher::is_unmatched(std::string_view body, State state) const {
-    return std::ranges::any_of(
-        std::ranges::equal_range(jobs_, xxh3(body), {}, &Job::digest),
-        [state](const Job& job) { return !job.is_matched && job.state == state; });
-}
-
-std::string JobMatcher::summary() const {
-    auto text = std::to_string(matched_and_ended_) + " of " + counted(lines_.size(), "line") +
-                " had run earlier";
+std::string JobMatcher::summary(std::uint64_t lines) const {
+    auto text =
+        std::to_string(matched_and_ended_) + " of " + counted(lines, "line") + " had run earlier";
     if (count_unmatched() == 0) return text;
     const auto unfinished = count_unmatched(State::waiting) + count_unmatched(State::begun);
     return text + "; it has " + counted(count_unmatched(), "other job") + ", of which " +

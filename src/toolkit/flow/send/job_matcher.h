@@ -21,9 +21,19 @@ class JobMatcher {
 public:
     using State = broker::JobState;
 
-    /// Reads the digests of all jobs. A ticket that does not exist has none.
-    static Result<JobMatcher> load(client::Ticket& ticket);
+    struct Job {
+        std::uint64_t digest = 0;  // of what identifies the job; in a broker, XXH3 of the body
+        std::uint32_t number = 0;
+        State state{};
+        bool is_matched = false;
+    };
 
+    /// Reads the digests of all jobs. A ticket that does not exist has none.
+    static Result<std::vector<Job>> list_jobs(client::Ticket& ticket);
+    explicit JobMatcher(std::vector<Job> jobs = {});
+
+    /// Returns the first job with this digest that is not matched yet, and matches it; null: none.
+    const Job* take(std::uint64_t digest);
     /// Takes the next line of the input, and returns whether the ticket had a job for it.
     bool match(std::string_view body, std::uint64_t line);
 
@@ -33,10 +43,9 @@ public:
     std::uint64_t count_unmatched() const { return jobs_.size() - matched_; }
     std::uint64_t count_unmatched(State state) const;
     std::vector<std::uint64_t> list_unmatched(State state) const;
-    /// Returns whether such a job has this body.
-    bool is_unmatched(std::string_view body, State state) const;
-    /// Says how many lines had run earlier, and what else the ticket has.
-    std::string summary() const;
+    /// Says how many of the input's `lines` had run earlier, and what else the ticket has.
+    std::string summary(std::uint64_t lines) const;
+    std::string summary() const { return summary(lines_.size()); }
 
     /// Returns the results of the lines at these `positions`, from 1, whose jobs have ended. Each
     /// has its position as its job number. The counts are for the first `sent` lines.
@@ -47,12 +56,6 @@ public:
     void restore(client::JobResult& result) const;
 
 private:
-    struct Job {
-        std::uint64_t digest = 0;
-        std::uint32_t number = 0;
-        State state{};
-        bool is_matched = false;
-    };
     struct Line {
         std::uint32_t job = 0, number = 0;
     };

@@ -19,72 +19,7 @@ namespace cmq::cmd {
 namespace {
 
 constexpr std::chrono::milliseconds result_pause_min{20}, result_pause_max{500};
-
-/// Returns the start of a job's input, with "..." if the broker has cut it. Only a named ticket
-/// has the whole input, so without a name a start of the full length counts as cut.
-std::string input_label(const client::JobResult& result) {
-    constexpr std::string_view replacement = "\xef\xbf\xbd";  // for a part of a character
-    std::string_view start = result.body_start;
-    const bool is_cut = result.input ? result.input->size() > broker::body_start_bytes
-                                     : start.size() >= broker::body_start_bytes;
-    while (is_cut && start.ends_with(replacement)) start.remove_suffix(replacement.size());
-    return printable(start) + (is_cut ? "..." : "");
-}
 constexpr int result_tries = 3;  // The client has waited for a broker before each of them fails.
-
-Record result_record(const client::JobResult& result, Format format) {
-    const auto& run = result.run;
-    const auto known = [&result](Value value) {
-        return result.has_run ? std::move(value) : Value{};
-    };
-    const auto bytes = [format](const std::string& key, const std::string& text) {
-        const bool is_encoded = format != Format::pattern && !is_utf8(text);
-        return std::pair<Column, Value>{{is_encoded ? key + "_base64" : key, ""},
-                                        is_encoded ? base64_encode(text) : text};
-    };
-    Record record{{{{"job", ""}, result.job},
-                   {{"id", ""}, result.id},
-                   {{"outcome", ""}, result.outcome},
-                   {{"status", ""}, known(run.status)},
-                   {{"attempts", ""}, result.attempts},
-                   {{"duration_ms", ""}, known(std::int64_t{run.duration.count()})},
-                   bytes("output", run.output),
-                   {{"output_cut", ""}, run.is_cut},
-                   {{"output_open", ""}, run.is_open},
-                   {{"stderr", ""}, run.errors},
-                   {{"reason", ""}, or_none(result.reason)},
-                   {{"may_not_have_run", ""}, result.may_not_have_run()}}};
-    if (result.input)
-        record.fields.insert(record.fields.end(),
-                             {bytes("input", *result.input), {{"line", ""}, result.line}});
-    return record;
-}
-
-/// Returns what went wrong with a job; empty: nothing.
-std::string complaint_about(const client::JobResult& result, bool with_errors) {
-    if (result.outcome == "succeeded")
-        return result.run.is_cut
-                   ? "had its output cut at " + counted(result.run.output.size(), "byte") +
-                         (result.run.output.empty()
-                              ? ": the broker had no room for it, on its disk or in the quota that "
-                                "kept results count towards"
-                              : ", the queue's --max-message-size")
-                   : "";
-    const auto errors = trimmed(result.run.errors);
-    const auto last_words = errors.empty() || !with_errors ? "" : '\n' + std::string(errors);
-    if (result.outcome == "cancelled") return "was cancelled" + last_words;
-    if (result.outcome == "unreported")
-        return "is unreported: its consumer ran no program, or the program deleted the message";
-    if (result.outcome == "moved") return "was moved to another queue";
-    if (result.outcome == "gone")
-        return "is gone: " +
-               (result.reason.empty() ? "it was purged or has expired" : result.reason);
-    auto text = "failed after " + counted(result.attempts, "attempt");
-    if (!result.reason.empty()) text += ": " + result.reason;
-    if (result.may_not_have_run())
-        text += "; it may not have run, as no worker reported on its last delivery";
-    return text + last_words;
-}
 
 std::string remark_on(const broker::RemainingDeadLetter& letter) {
     static const std::map<std::string_view, std::string> reasons{
@@ -132,20 +67,6 @@ client::SendOptions options_of(std::span<const OutgoingMessage> jobs, std::uint6
 }
 
 }  // namespace
-
-std::vector<std::string> result_keys() {
-    return keys_of(result_record({.input = ""}, Format::pattern));
-}
-
-Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason) {
-    Status checked;
-    pattern.fill([&](const std::string& key, Template::Shape) {
-        if (std::ranges::count(keys, key) == 0)
-            checked = fail(Code::invalid, "{" + key + "} " + reason);
-        return std::string();
-    });
-    return checked;
-}
 
 Words connection_words(const Context& context) {
     Words words;
@@ -207,7 +128,7 @@ Status ResultOptions::check(const Form& form, const std::string& ticket) const {
         return fail(Code::invalid, "--detach prints no results, so leave out --failed");
     CMQ_TRY(check_template_keys(form.pattern, result_keys(), "is not a key of a result"));
     if (!broker::is_ticket(ticket)) return {};
-    return check_template_keys(form.pattern, keys_of(result_record({}, Format::pattern)),
+    return check_template_keys(form.pattern, unnamed_result_keys(),
                                "needs a named ticket: cmq send --ticket NAME");
 }
 
@@ -216,7 +137,6 @@ ResultCollector::ResultCollector(Context& context, Form form, client::Client& cl
                                  const std::string& ticket, ResultOptions options,
                                  const Clock& clock, std::unique_ptr<OutputMonitor> output)
     : context_(context),
-      form_(std::move(form)),
       client_(client),
       stop_(stop),
       clock_(clock),
@@ -226,6 +146,7 @@ ResultCollector::ResultCollector(Context& context, Form form, client::Client& cl
       queue_(queue),
       resume_command_(results_command(context, queue, ticket)),
       progress_(context.err, context.progress(), "done"),
+      printer_(context, std::move(form), progress_, ResultPrinter::Jobs::of_workers),
       output_(std::move(output)),
       deadline_(reader_deadline(context, clock), options.reader_time),
       reader_(*output_, clock, progress_, "result",
@@ -255,10 +176,7 @@ void ResultCollector::note_sent(std::span<const std::string> ids) {
 }
 
 Status ResultCollector::collect(const std::function<bool()>& has_other_work) {
-    const auto may_go_on = [&] {
-        return refuses_input() || (sent_ - printed_ < options_.unprinted_max && has_other_work());
-    };
-    if (!options_.is_detached && !is_held_) poll(may_go_on);
+    if (!options_.is_detached) poll([&] { return refuses_input() || has_other_work(); });
     if (failure_) return tl::unexpected(*failure_);
     if (refuses_input()) return fail(Code::partial, "no more input is read, because of --halt");
     return {};
@@ -294,11 +212,9 @@ void ResultCollector::poll(const std::function<bool()>& has_other_work) {
 }
 
 void ResultCollector::explain_stall() {
-    const bool is_private = options_.has_own_worker && !is_named_;  // Nobody could act on a cause.
-    if (is_private || clock_.steady() < stalled_since_ + stall_time) return;
+    if (clock_.steady() < stalled_since_ + stall_time) return;
     stalled_since_ = clock_.steady();
-    const auto cause =
-        obstacle_.empty() ? cause_of_stall(client_, queue_) : StallCause{obstacle_, obstacle_};
+    const auto cause = cause_of_stall(client_, queue_);
     if (!cause.text.empty() && std::exchange(told_stall_, cause.identity) != cause.identity)
         progress_.say("waiting: " + cause.text);
 }
@@ -348,8 +264,10 @@ Result<bool> ResultCollector::take_page() {
     counts_ = page.counts;
     if (follows_new_ticket()) return true;
     if (!collected_earlier_) collected_earlier_ = sent_ > 0 ? 0 : counts_.collected;
-    if (counts_.is_halted && !std::exchange(is_halted_, true))
+    if (counts_.is_halted && !std::exchange(is_halted_, true)) {
         progress_.say("halted after " + counted(counts_.failed, "failure"));
+        printer_.note_halt();
+    }
     while (!window_.empty() && *window_.begin() <= counts_.collected) {  // by another reader
         window_.erase(window_.begin());
         window_.insert(++window_end_);
@@ -368,7 +286,7 @@ Result<bool> ResultCollector::take_page() {
     if (is_from_start) {
         if (const auto lost = page.through - counts_.collected - page.results.size(); lost > 0) {
             progress_.say("a repair of the broker has lost " + counted(lost, "result"));
-            bad_ += lost;
+            lost_ += lost;
             skip_through(page.through);
         }
         through_ = page.through;
@@ -428,54 +346,21 @@ Status ResultCollector::acknowledge() {
     return {};
 }
 
-Status ResultCollector::write_result(const client::JobResult& result) {
-    auto& out = context_.out;
-    const bool is_terminal = form_.reader == Reader::terminal;
-    if (form_.format == Format::plain) {
-        const auto& output = result.run.output;
-        if (is_terminal && !output.empty()) {  // The progress would overwrite an unfinished line.
-            progress_.clear();
-            out << printable(output, Layout::kept) << (output.ends_with('\n') ? "" : "\n");
-        } else {
-            out << output;
-        }
-    } else {
-        if (is_terminal) progress_.clear();
-        const auto record = result_record(result, form_.format);
-        if (form_.format == Format::json)
-            out << (has_written_ ? "," : "{\"version\":1,\"results\":[\n")
-                << json_line(record, Standing::in_list) << '\n';
-        else
-            print(out, record, form_);
-    }
-    if (auto flushed = context_.flush(); !flushed)
-        return reader_.is_late() ? fail(Code::timed_out, reader_too_slow) : flushed;
-    follow_deadline();
-    has_written_ = true;
-    return {};
-}
-
 Status ResultCollector::print_result(client::JobResult result) {
     if (matcher_) matcher_->restore(result);
-    const auto complaint = complaint_about(result, !options_.has_own_worker);
-    if (!options_.only_failed || !complaint.empty()) CMQ_TRY(write_result(result));
+    if (!options_.only_failed || !ResultPrinter::is_good(result)) {
+        printer_.write(result);
+        if (auto flushed = context_.flush(); !flushed)
+            return reader_.is_late() ? fail(Code::timed_out, reader_too_slow) : flushed;
+        follow_deadline();
+    }
     ++printed_;
-    const auto name = "job " + std::to_string(result.job) + " (" + input_label(result) + ')';
-    if (result.run.is_open)
-        progress_.say("warning: " + name +
-                      " left its output pipe open, so later output is missing");
-    ++(complaint.empty() ? good_ : bad_);
-    if (result.outcome == "unreported") ++unreported_;
-    if (is_halted_ && result.outcome == "cancelled")
-        ++cancelled_;
-    else if (!complaint.empty())
-        progress_.say(name + ' ' + complaint);
+    printer_.count(result);
     return {};
 }
 
 void ResultCollector::end_output() {
-    if (form_.format == Format::json && !options_.is_detached)
-        context_.out << (has_written_ ? "]}\n" : "{\"version\":1,\"results\":[]}\n");
+    if (!options_.is_detached) printer_.end();
 }
 
 Status ResultCollector::finish() {
@@ -505,8 +390,7 @@ Status ResultCollector::finish() {
     }
     const bool is_ahead = !is_named_ && (window_end_ > through_ + window_.size() ||
                                          (!unread_.empty() && !output_->is_reader_gone()));
-    if (!options_.has_own_worker && (!acknowledge() || is_ahead))
-        progress_.say("the last results may be printed again");
+    if (!acknowledge() || is_ahead) progress_.say("the last results may be printed again");
     say_how_to_resume();
     if (!stop_.happened()) return collected;
     context_.status = exit_code::interrupted;
@@ -566,8 +450,6 @@ Status ResultCollector::when_room(const std::function<Status()>& request) {
 }
 
 void ResultCollector::say_how_to_resume() {
-    if (options_.has_own_worker && is_named_) progress_.say("repeat the command to go on");
-    if (options_.has_own_worker) return;
     progress_.say(
         std::string(is_waiting_ || unread_.empty() ? "the jobs keep running; " : "") +
         (is_named_ ? "print all results with: " : "collect the remaining results with: ") +
@@ -576,10 +458,13 @@ void ResultCollector::say_how_to_resume() {
 
 /// The ticket also counts what an earlier command has printed, but not results that were lost.
 Status ResultCollector::verdict() {
-    const auto all = std::max({sent_, counts_.jobs, good_ + bad_});
-    const auto good = is_waiting_ ? good_ : std::clamp(counts_.succeeded, good_, all - bad_);
+    const auto& printed = printer_.counts();
+    const auto bad = printed.bad + lost_;
+    const auto all = std::max({sent_, counts_.jobs, printed.good + bad});
+    const auto good =
+        is_waiting_ ? printed.good : std::clamp(counts_.succeeded, printed.good, all - bad);
     // A reader that has taken the last result of an unnamed ticket also deletes the ticket.
-    if (const auto seen = collected_earlier_.value_or(0) + good_ + bad_;
+    if (const auto seen = collected_earlier_.value_or(0) + printed.good + bad;
         !is_named_ && seen < all &&
         (!failure_ || client_.queue(queue_).value_or(client::QueueDetails{}).attributes.results))
         return fail(Code::partial, "the output is incomplete: another reader took " +
@@ -587,16 +472,12 @@ Status ResultCollector::verdict() {
                                        std::to_string(all - seen) + " of " +
                                        counted(all, "result"));
     Words problems;
-    if (good < all)
-        problems.push_back(std::to_string(all - good) + " of " + counted(all, "job") +
-                           " did not succeed");
-    if (unreported_ > 0)
+    if (printed.unreported > 0)
         problems.emplace_back(
             "--retry skips unreported jobs, so send them again (to a named ticket, with --rerun)");
-    if (cancelled_ > 0) problems.push_back("cancelled " + counted(cancelled_, "job"));
-    if (cancelled_ > 0 && is_named_ && options_.has_own_worker) {
-        progress_.say("to run the rest, repeat the command with --retry");
-    } else if (cancelled_ > 0 && is_named_) {
+    const auto cancelled = printed.cancelled_by_halt;
+    if (cancelled > 0) problems.push_back("cancelled " + counted(cancelled, "job"));
+    if (cancelled > 0 && is_named_) {
         // A retry without --halt would clear the stored limit.
         const auto limit = options_.halt ? "" : " --halt " + std::to_string(counts_.halt_after);
         progress_.say("to run the rest: " + resume_command_ + limit + " --retry" +
@@ -605,8 +486,7 @@ Status ResultCollector::verdict() {
     if (is_named_ && !counts_.is_complete)
         problems.emplace_back(
             "the ticket is incomplete, as no sender has reached the end of its input");
-    if (problems.empty()) return {};
-    return fail(good == 0 ? Code::internal : Code::partial, joined(problems, "; "));
+    return batch_verdict(good, all, std::move(problems));
 }
 
 Status BatchSender::add(OutgoingMessage job) {

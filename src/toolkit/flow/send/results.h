@@ -25,12 +25,10 @@
 #include "flow/output_monitor.h"
 #include "flow/send/job_matcher.h"
 #include "flow/send/outgoing.h"
+#include "flow/send/result_printer.h"
 
 namespace cmq::cmd {
 
-std::vector<std::string> result_keys();  // Returns the result fields that templates may use.
-/// Fails with `invalid` and the text "{name} <reason>" if a placeholder is not one of `keys`.
-Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason);
 /// Returns the options of this command line that choose the broker, the key and the namespace.
 Words connection_words(const Context& context);
 /// Returns `cmq results QUEUE TICKET`, with the options that reach the same broker and namespace.
@@ -45,9 +43,6 @@ struct ResultOptions {
     bool is_unordered = false, is_detached = false;
     bool awaits_reader = false, ignores_reader = false;  // --await-reader, --no-await-reader
     bool only_failed = false;  // The results of successful jobs are counted, but not printed.
-    /// The worker ends with this command, and has shown the standard error of the jobs.
-    bool has_own_worker = false;
-    std::uint64_t unprinted_max = UINT64_MAX;  // With so many jobs, `collect` waits for a result.
     TimeLimit::ReaderTime reader_time = TimeLimit::ReaderTime::counted;
 
     void describe(Arguments& arguments);  // declares the command-line options
@@ -64,10 +59,6 @@ public:
 
     /// Limits the results to the lines that `matcher` has seen, and gives them that order.
     void follow(const JobMatcher& matcher) { matcher_ = &matcher; }
-    /// While the results are held, `collect` prints none.
-    void hold(bool is_held) { is_held_ = is_held; }
-    /// Names the cause of a stall in place of the queue's; empty: there is none.
-    void set_obstacle(std::string text) { obstacle_ = std::move(text); }
     void note_sent(std::span<const std::string> ids);  // counts sent jobs, by their message ids
     /// Prints results until all are in, a signal comes, or `has_other_work` returns true. After any
     /// error the caller must stop sending jobs. Code::partial means --halt cancelled the batch.
@@ -76,9 +67,7 @@ public:
     /// them later. Fails with Code::partial if some jobs failed or another client took results,
     /// with Code::internal if no job succeeded, or with the error of a failed request.
     Status finish();
-    /// Requeues the unsuccessful jobs, and waits while the queue is full.
-    Status requeue();
-    /// Does that, and then prints the results.
+    /// Requeues the unsuccessful jobs, waits while the queue is full, and prints the results.
     Status retry();
     void say_how_to_resume();
     bool has_failed() const { return failure_.has_value(); }  // `finish` then says why.
@@ -105,13 +94,12 @@ private:
                (matcher_ ? matcher_->count_unmatched() == 0 : printable_ >= counts_.jobs);
     }
     void explain_stall();
-    Status write_result(const client::JobResult& result);
+    Status requeue();
     Status print_result(client::JobResult result);
     void end_output();
     Status verdict();
 
     Context& context_;
-    Form form_;
     client::Client& client_;
     const StopSignal& stop_;
     const Clock& clock_;
@@ -120,6 +108,7 @@ private:
     bool is_named_;
     std::string queue_, resume_command_;
     Progress progress_;
+    ResultPrinter printer_;
     std::unique_ptr<OutputMonitor> output_;
     TimeLimit deadline_;
     ReaderWait reader_;
@@ -132,8 +121,8 @@ private:
     broker::TicketCounts counts_{};  // the batch's job counts, from the latest page of results
     std::uint64_t sent_ = 0, last_id_ = 0;
     std::uint64_t closed_jobs_ = 0;  // sent jobs whose results another client took and deleted
-    std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, cancelled_ = 0, unreported_ = 0;
-    bool has_written_ = false;                          // A result has gone to standard output.
+    std::uint64_t printed_ = 0;
+    std::uint64_t lost_ = 0;  // results that a repair of the broker has lost
     std::optional<std::uint64_t> collected_earlier_{};  // number of results taken by earlier runs
     std::uint64_t through_ = 0;  // The results of all jobs up to this number are printed.
     std::uint64_t printable_ = UINT64_MAX;  // the last job number whose result may be printed
@@ -145,10 +134,9 @@ private:
     /// The last job number whose result has left the stdout pipe but is unacknowledged; 0 if none.
     std::uint64_t unacknowledged_ = 0;
     bool is_waiting_ = false;  // Some results are still outstanding.
-    bool is_halted_ = false, is_held_ = false;
+    bool is_halted_ = false;
     const JobMatcher* matcher_ = nullptr;  // If it is set, job numbers here are its positions.
     bool was_page_empty_ = false;
-    std::string obstacle_{};
     Steady next_look_{};  // when to poll for results even if more jobs are waiting to be sent
     Steady stalled_since_ = clock_.steady();
     std::string told_stall_{};        // the identity of the latest cause that was printed
