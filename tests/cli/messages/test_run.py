@@ -1,19 +1,22 @@
-"""`cmq run`: one line runs a batch, with a temporary broker or under a name."""
+"""`cmq run` runs a batch in one process. test_run_batches.py has the batches with a name."""
 
 import json
 import os
+import pty
+import select
 import signal
 import subprocess
-from pathlib import Path
+import termios
 
 import pytest
 
-from broker import CLIENT_VARIABLES
-from needs import need_to_run
+from needs import need_tools
+from run_steps import (GATED, NOTING, await_end_of_jobs, did, is_running, lines, private_mounts, ran, start_gated,
+                       start_run, words_in)
 from waiting import TIMEOUT, wait_until
 
-NOTING = ("sh", "-c", 'echo "$1" >> ran; echo "did $1"; [ ! -e "bad-$1" ]')
-GATED = ("sh", "-c", 'echo $$ >> pids; until [ -e go ]; do sleep 0.05; done; echo "$1" >> ran; echo "did $1"')
+PRINTING = ("sh", "-c", 'head -c "$1" /dev/zero')
+NAMED_OR_NOT = pytest.mark.parametrize("named", [[], ["--ticket=t"]], ids=["unnamed", "named"])
 
 
 @pytest.fixture(autouse=True)
@@ -26,40 +29,23 @@ def own_temporary_directory(cmq):
     assert not list(folder.iterdir())
 
 
-def lines(*words):
-    return "".join(f"{word}\n" for word in words)
+def read_until(descriptor, end):
+    seen = b""
+    while end not in seen:
+        assert select.select([descriptor], [], [], TIMEOUT)[0], seen
+        assert (piece := os.read(descriptor, 4096)), seen
+        seen += piece
+    return seen
 
 
-def did(*words):
-    return lines(*(f"did {word}" for word in words))
+def await_standstill(what, measure):
+    """Returns the value of `measure` once it has been the same, and not zero, 40 times in a row."""
+    values = []
 
-
-def words_in(cmq, name):
-    return (cmq.home / name).read_text().split() if (cmq.home / name).exists() else []
-
-
-def ran(cmq):
-    """Returns the jobs that have run since the last call."""
-    found = sorted(words_in(cmq, "ran"))
-    (cmq.home / "ran").unlink(missing_ok=True)
-    return found
-
-
-def is_running(pid):
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
-
-
-def start_gated(cmq, *options, jobs="abcd"):
-    """Returns a command of which two jobs run, in a process group of its own."""
-    (cmq.home / "input").write_text(lines(*jobs))
-    with open(cmq.home / "input") as source:
-        command = cmq.start("run", "--parallel=2", *options, "--", *GATED, stdin=source, stdout=subprocess.PIPE,
-                            stderr=subprocess.PIPE, text=True, start_new_session=True)
-    wait_until("two jobs", lambda: len(words_in(cmq, "pids")) == 2)
-    return command
+    def is_steady():
+        values.append(measure())
+        return values[-40:] == values[-1:] * 40 and values[-1]
+    return wait_until(what, is_steady)
 
 
 @pytest.mark.parametrize("options, program, given, printed", [
@@ -67,15 +53,27 @@ def start_gated(cmq, *options, jobs="abcd"):
     ([], ["echo", "{/.}", "{#}"], lines("in/a b.txt", "{", "x"), lines("a b 1", "{ 2", "x 3")),
     ([], ["echo"], "", ""),
     ([], ["echo"], "\ufeffa\r\n\r\nb", lines("a", "b")),
-    (["--null"], ["printf", "[%s]"], "a\nb\0c\0", "[a\nb][c]"),
+    ([], ["sh", "-c", 'cat; echo "$1"'], lines("a", "b"), lines("a", "b")),
+    (["--null"], ["printf", "[%s]"], "a\nb\0\0c\0", "[a\nb][c]"),
     (["--colsep", ":"], ["echo", "{2}", "{1}"], lines("a:b"), lines("b a")),
     (["--csv", "--skip-header"], ["echo", "{2}"], lines("x;y", 'a;"b; c"'), lines("b; c")),
     (["--ndjson"], ["sh", "-c", "echo $1 $CMQ_ATTRIBUTE_N"], '{"body":"a","attributes":{"n":"1"}}', lines("a 1")),
-    (["-o", "template={job} {outcome}"], ["true"], lines("a"), lines("1 succeeded"))])
+    (["-o", "template={job} {outcome} {line} {input}"], ["true"], lines("", "a"), lines("1 succeeded 2 a"))])
 def test_each_line_is_a_job(cmq, options, program, given, printed):
     done = cmq.run("run", *options, "--", *program, stdin=given)
     assert (done.stdout, done.stderr) == (printed, "")
-    assert not (cmq.home / ".config").exists()
+    assert os.listdir(cmq.home) == ["tmp"]
+
+
+@pytest.mark.parametrize("options, given, printed, status", [
+    ([], b"a\ncaf\xe9\nb\n", b"a\nb\n", 10),
+    (["--exact"], b"a\ncaf\xe9\n", b"a\ncaf\xe9\n", 0),
+    (["--null"], b"a\0caf\xe9\0", b"a\ncaf\xe9\n", 0),
+    (["--ndjson"], b'{"body":"a"}\n{"body":\n{"body":"b"}\n', b"a\nb\n", 10),
+    (["--ndjson"], b'{"body":"a","delay":"1h"}\n{"body":"b"}\n{"body":"c","dedup_id":"1"}\n', b"b\n", 10)])
+@NAMED_OR_NOT
+def test_a_line_that_cannot_be_a_job_fails_alone(cmq, named, options, given, printed, status):
+    assert cmq("run", *named, *options, "--", "echo", stdin=given, statuses=[status]) == printed
 
 
 @pytest.mark.parametrize("options, runs", [([], 1), (["--attempts=2"], 2)])
@@ -89,23 +87,41 @@ def test_a_failed_job_gets_one_line_and_its_errors_appear_once(cmq, options, run
     cmq("run", "--", "false", stdin=lines("a"), statuses=[1])
 
 
-def test_the_options_of_the_worker_and_of_the_sender(cmq):
-    done = cmq.run("run", "--parallel=1", "--halt=1", "--job-timeout=200ms", "--log=log", "--unordered",
+def test_only_the_last_attempt_is_printed(cmq):
+    script = 'echo "$1 $CMQ_MESSAGE_RECEIVES"; [ "$CMQ_MESSAGE_RECEIVES" = "$1" ]'
+    assert cmq("run", "--attempts=3", "--", "sh", "-c", script, stdin=lines(3, 1, 2)) == lines("3 3", "1 1", "2 2")
+
+
+def test_a_halt_leaves_the_unread_lines_without_a_result(cmq):
+    done = cmq.run("run", "--parallel=1", "--halt=1", "--job-timeout=2s", "--log=log", "--unordered",
                    "-o", "template={outcome}", "--", "sleep", stdin=lines(0, 100, *[0] * 20), statuses=[10])
-    assert done.stdout.split()[:2] == ["succeeded", "failed"] and "cancelled" in done.stdout
-    assert [json.loads(line)["status"] for line in (cmq.home / "log").read_text().splitlines()][:2] == [0, 124]
+    assert done.stdout.split() == ["succeeded", "failed"]
+    assert [json.loads(line)["status"] for line in (cmq.home / "log").read_text().splitlines()] == [0, 124]
+
+
+def test_a_timeout_stops_the_jobs_but_counts_only_on_the_command_line(cmq):
+    cmq("run", "--timeout=300ms", "--", *GATED, stdin=lines("a"), statuses=[5])
+    assert not any(map(is_running, words_in(cmq, "pids")))
+    cmq("run", "--", "sleep", stdin=lines(0.3), variables={"CMQ_TIMEOUT": "10ms"})
+    assert cmq.start("run", "--timeout=100ms", "--", "echo", stdin=subprocess.PIPE).wait(TIMEOUT) == 5
 
 
 @pytest.mark.parametrize("words", [
     [], ["--", "no-such-program"], ["--resume", "--", "true"], ["--endpoint", "http://127.0.0.1:1", "--", "true"],
-    ["--null", "--csv", "--", "true"], ["--ticket", "a.b", "--", "true"],
-    ["--ticket=a", "--retry", "--rerun", "--", "true"], ["--", "sh", "-c", "echo {}"]])
+    ["--null", "--csv", "--", "true"], ["--ticket", "a.b", "--", "true"], ["--retry-for=0s", "--", "true"],
+    ["--ticket=a", "--retry", "--rerun", "--", "true"], ["--ticket=a", "--", "sh", "-c", "echo {}"],
+    ["--ticket=a", "-o", "template={none}", "--", "true"], ["--shell", "true", "--", "true"]])
 def test_a_wrong_command_line_starts_nothing(cmq, words):
     cmq("run", *words, stdin=lines("a"), statuses=[2])
-    assert not (cmq.home / ".config").exists()
+    assert os.listdir(cmq.home) == ["tmp"]
 
 
-@pytest.mark.parametrize("named", [[], ["--ticket=t"]])
+def test_the_arguments_of_gnu_parallel_are_refused_also_without_input(cmq):
+    errors = cmq.run("run", "--", "gzip", ":::", "a.txt", "b.txt", statuses=[2]).stderr
+    assert r"printf '%s\n' a.txt b.txt | cmq run -- gzip" in errors
+
+
+@NAMED_OR_NOT
 def test_a_job_has_the_environment_of_the_caller(cmq, broker, named):
     cmq("queue", "create", "outside")
     variables = {"CMQ_SECRET_KEY": broker.key[1], "CMQ_SECRET_KEY_FILE": None, "AWS_PROFILE": "mine"}
@@ -118,162 +134,147 @@ def test_a_job_has_the_environment_of_the_caller(cmq, broker, named):
     assert cmq("receive", "outside") == "hello\n"
 
 
+def test_no_two_jobs_have_the_same_id(cmq):
+    ids = [one for _ in range(2) for one in cmq("run", "--shell", ": {}; echo $CMQ_MESSAGE_ID", stdin="a\na\n").split()]
+    assert len(set(ids)) == 4
+
+
+def test_the_slots_follow_the_affinity(cmq):
+    need_tools("taskset")
+    job = ": {}; sleep 0.1; echo {%}"
+    one_core = ("taskset", "-c", min(os.sched_getaffinity(0)), cmq.binary, "run", "--shell", job)
+    assert cmq.execute(*one_core, stdin=lines(*"abc")).stdout == lines(1, 1, 1)
+
+
+def test_the_slots_follow_the_quota_of_the_cgroup(cmq):
+    script = 'mount -t tmpfs none /sys/fs/cgroup; echo 50000 100000 > /sys/fs/cgroup/cpu.max; "$0" run --shell "$1"'
+    done = cmq.execute(*private_mounts(), "sh", "-ec", script, cmq.binary, ": {}; sleep 0.1; echo {%}", stdin="a\nb\n")
+    assert done.stdout == lines(1, 1)
+
+
+@NAMED_OR_NOT
+def test_the_first_output_appears_while_its_job_runs_and_the_input_is_open(cmq, named):
+    script = 'echo "began $1"; until [ -e go ]; do sleep 0.05; done; echo "ended $1"'
+    command = cmq.start("run", "-j2", *named, "--", "sh", "-c", script, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    os.write(command.stdin.fileno(), b"a\nb\n")
+    assert read_until(command.stdout.fileno(), b"\n") == b"began a\n"
+    (cmq.home / "go").touch()
+    assert read_until(command.stdout.fileno(), b"ended b\n") == b"ended a\nbegan b\nended b\n"
+    command.stdin.close()
+    assert command.wait(TIMEOUT) == 0
+
+
+def test_unordered_outputs_appear_as_their_jobs_end(cmq):
+    script = 'echo "$1"; until [ -e "$1" ]; do sleep 0.05; done'
+    command = start_run(cmq, "-j2", "--unordered", "--", "sh", "-c", script, jobs=["go", "input"])
+    assert read_until(command.stdout.fileno(), b"\n") == b"input\n"
+    (cmq.home / "go").touch()
+    assert command.communicate(timeout=TIMEOUT)[0] == "go\n"
+
+
 def test_a_reader_that_leaves_ends_an_endless_input(cmq):
     done = cmq.execute("bash", "-c", 'yes | "$0" run -- echo | head -3; echo "${PIPESTATUS[1]}"', cmq.binary)
     assert done.stdout == lines("y", "y", "y", 1)
     assert "cmq results" not in done.stderr
+    done = cmq.execute("bash", "-c", 'echo y | "$0" run -- yes | head -1; echo "${PIPESTATUS[1]}"', cmq.binary)
+    assert done.stdout == lines("y", 1)
 
 
-def test_it_reads_at_most_ten_thousand_lines_ahead(cmq):
-    line = b"x" * 1000 + b"\n"
+def test_it_reads_little_ahead(cmq):
     command = cmq.start("run", "--parallel=1", "--", *GATED, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
     os.set_blocking(command.stdin.fileno(), False)
-    written = quiet = 0
+    written = 0
 
-    def is_full():
-        nonlocal written, quiet
-        quiet += 1
+    def fill():
+        nonlocal written
         try:
-            while True:
-                written, quiet = written + os.write(command.stdin.fileno(), line), 0
+            while written < 10 << 20:
+                written += os.write(command.stdin.fileno(), b"x" * 1000 + b"\n")
         except BlockingIOError:
-            return written > 9000 * len(line) and quiet > 40
-    wait_until("the command to stop reading", is_full)
-    assert written < 10_000 * len(line) + (256 << 10)
+            pass
+        return words_in(cmq, "pids") and written
+    assert await_standstill("the command to stop reading", fill) < 1 << 20
     command.terminate()
     assert command.wait(TIMEOUT) == 130
 
 
-def test_an_output_above_a_mebibyte_fails_its_job(cmq):
-    script = 'head -c "$1" /dev/zero | tr "\\0" x'
-    assert len(cmq("run", "--", "sh", "-c", script, stdin=lines(1 << 20))) == 1 << 20
-    cmq("run", "--", "sh", "-c", script, stdin=lines(5, (1 << 20) + 1), statuses=[10])
+def test_a_slow_reader_slows_the_jobs(cmq):
+    size, count = 8 << 20, 16
+    command = start_run(cmq, "-j2", "--shell", f"echo {{}} >> ran; head -c {size} /dev/zero", jobs=range(count))
+    assert await_standstill("the jobs to wait", lambda: len(words_in(cmq, "ran"))) <= (64 << 20) // size + 3
+    printed = sum(map(len, iter(lambda: command.stdout.buffer.read(1 << 20), b"")))
+    assert (printed, command.wait(TIMEOUT)) == (size * count, 0)
+
+
+@NAMED_OR_NOT
+def test_outputs_of_any_size_are_whole_and_in_order(cmq, named):
+    counts = [400_000, 3, 700_000, 165_669, 0]
+    assert cmq("run", "-j3", *named, "--", "seq", stdin=lines(*counts)) == "".join(
+        lines(*range(1, count + 1)) for count in counts)
+
+
+def test_a_template_holds_sixteen_mebibytes_of_an_output(cmq):
+    done = cmq("run", "-o", "template={output_cut}", "--", *PRINTING, stdin=lines(16 << 20, (16 << 20) + 1),
+               statuses=[10])
+    assert done == lines("false", "true")
 
 
 def test_a_full_temporary_directory_is_an_error(cmq):
-    unshare = ["unshare", "--map-root-user", "--mount"]
-    need_to_run([*unshare, "true"], "user and mount namespaces")
-    script = 'mount -t tmpfs -o size=1m,mode=700 none "$TMPDIR"; "$0" run -- touch; was=$?; ls "$TMPDIR"; exit $was'
-    done = cmq.execute(*unshare, "sh", "-c", script, cmq.binary, stdin=lines("made"), statuses=[8])
-    assert "TMPDIR" in done.stderr and done.stdout == "" and not (cmq.home / "made").exists()
+    script = 'mount -t tmpfs -o size=1m,mode=700 none "$TMPDIR"; "$@"; was=$?; ls "$TMPDIR"; exit $was'
+    done = cmq.execute(*private_mounts(), "sh", "-c", script, "sh", cmq.binary, "run", "-j1", "--unordered", "--shell",
+                       "echo {} >> ran; head -c {} /dev/zero", stdin=lines(5 << 20, 1), statuses=[8])
+    assert "TMPDIR" in done.stderr and done.stdout == "" and ran(cmq) == [str(5 << 20)]
 
 
-@pytest.mark.parametrize("number, to_group", [(signal.SIGINT, True), (signal.SIGTERM, False)])
+@pytest.mark.parametrize("number, to_group", [(signal.SIGINT, True), (signal.SIGTERM, False), (signal.SIGHUP, False)])
 def test_a_signal_leaves_no_process(cmq, number, to_group):
     command = start_gated(cmq)
     (os.killpg if to_group else os.kill)(command.pid, number)
     errors = command.communicate(timeout=TIMEOUT)[1]
     assert command.returncode == 130 and "cmq results" not in errors
-    assert not any(map(is_running, words_in(cmq, "pids")))
+    assert not any(map(is_running, words_in(cmq, "pids"))) and len(words_in(cmq, "pids")) == 2
 
 
-def test_it_fails_if_its_worker_ends(cmq):
-    cmq("run", "--", "sh", "-c", 'kill -9 $PPID; echo "$1"', stdin=lines("a"), statuses=[1])
-    cmq("run", "--log", "missing/log", "--", "true", stdin=lines("a"), statuses=[1])
+def test_the_jobs_end_when_the_command_is_killed(cmq):
+    start_gated(cmq).kill()
+    await_end_of_jobs(cmq)
 
 
-@pytest.mark.usefixtures("broker")
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
-def test_a_named_batch_goes_on_when_the_command_is_repeated(cmq, number):
-    command = start_gated(cmq, "--ticket=t")
-    (os.killpg if number == signal.SIGINT else os.kill)(command.pid, number)
-    command.wait(TIMEOUT)
-    wait_until("the jobs to end", lambda: not any(map(is_running, words_in(cmq, "pids"))))
-    (cmq.home / "go").touch()
-    cmq("clock", "advance", "11s")
-    assert cmq("run", "--ticket=t", "--", *GATED, stdin=lines(*"abcd")) == did(*"abcd")
-    assert ran(cmq) == list("abcd")
-    assert cmq("results", "run-t", "t") == did(*"abcd")
+def test_a_stop_prints_the_finished_jobs_and_names_the_others(cmq):
+    script = 'echo "$1" >> ran; sleep "$1"; echo "end $1"'
+    command = start_run(cmq, "-j2", "--", "sh", "-c", script, jobs=[900, 0, 0, 901, 0])
+    wait_until("both slots to have a long job", lambda: {"900", "901"} <= set(words_in(cmq, "ran")))
+    os.killpg(command.pid, signal.SIGINT)
+    printed, errors = command.communicate(timeout=TIMEOUT)
+    assert (printed, command.returncode) == (lines("end 0", "end 0"), 130)
+    assert "job 1 (900)" in errors and "job 4 (901)" in errors and "(0)" not in errors
 
 
-@pytest.mark.usefixtures("broker")
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
-def test_jobs_that_had_begun_are_finished_although_they_have_left_the_input(cmq, number):
-    command = start_gated(cmq, "--ticket=t", jobs="ab")
-    (os.killpg if number == signal.SIGINT else os.kill)(command.pid, number)
-    command.wait(TIMEOUT)
-    wait_until("the jobs to end", lambda: not any(map(is_running, words_in(cmq, "pids"))))
-    (cmq.home / "go").touch()
-    cmq("clock", "advance", "8s")
-    assert cmq("run", "--ticket=t", "--resume", "--", *GATED, stdin=lines("c")) == did("c")
-    assert ran(cmq) == list("abc")
+def test_the_open_line_of_a_killed_job_is_ended(cmq):
+    script = 'printf "$1"; [ "$1" = b ] || kill -9 $$'
+    assert cmq("run", "--", "sh", "-c", script, stdin=lines("a", "b"), statuses=[10]) == "a\nb"
 
 
-@pytest.mark.usefixtures("broker")
-def test_an_old_failure_does_not_halt_an_inbox(cmq):
-    resume = ("run", "--ticket=t", "--resume", "--halt=1", "--")
-    cmq(*resume, "false", stdin=lines("a"), statuses=[1])
-    assert cmq(*resume, "echo", stdin=lines("a", "b"), statuses=[10]) == "b\n"
-    assert cmq(*resume, "echo", stdin=lines("c")) == "c\n"
-
-
-@pytest.mark.usefixtures("broker")
-def test_a_reader_that_leaves_makes_no_named_job_run_twice(cmq):
-    job = 'echo "$1" >> ran; sleep 0.2; echo "$1"'
-    script = 'seq 9 | "$0" run --ticket=t --resume --parallel=2 -- sh -c "$1"'
-    cmq.execute("sh", "-c", f"{script} | head -1; {script}", cmq.binary, job)
-    assert ran(cmq) == list("123456789")
-
-
-@pytest.mark.usefixtures("broker")
-def test_an_ended_batch_is_resumed_retried_or_run_afresh_only_on_request(cmq):
-    def run(option, jobs, status=0):
-        return cmq("run", "--ticket=t", *option.split(), "--", *NOTING, stdin=lines(*jobs), statuses=[status])
-
-    (cmq.home / "bad-b").touch()
-    (cmq.home / "bad-c").touch()
-    assert (run("", "abc", 10), ran(cmq)) == (did(*"abc"), list("abc"))
-    assert (run("", "abc", 7), run("", "abcd", 7), ran(cmq)) == ("", "", [])
-    assert (run("--resume", "dab", 10), ran(cmq)) == (did(*"dab"), ["d"])
-    assert (run("--resume", "da"), ran(cmq)) == (did(*"da"), [])
-    (cmq.home / "bad-b").unlink()
-    assert (run("--retry", "eba"), ran(cmq)) == (did(*"eba"), list("be"))
-    assert (run("--rerun", "ba"), ran(cmq)) == (did(*"ba"), list("ab"))
-    cmq("doctor")
-
-
-@pytest.mark.usefixtures("broker")
-@pytest.mark.parametrize("options", [[], ["--resume"], ["--retry"]])
-def test_no_job_starts_that_the_input_lacks(cmq, options):
-    cmq("queue", "create", "run-t", "--results=on")
-    cmq("send", "run-t", "--lines", "--ticket=t", "--detach", stdin=lines("a", "b", "forgotten"))
-    run = ("run", "--ticket=t", *options, "--", *NOTING)
-    errors = cmq.run(*run, stdin=lines("a", "b"), statuses=[7]).stderr
-    assert '"forgotten"' in errors and "cmq results run-t t --cancel" in errors and ran(cmq) == []
-    cmq("results", "run-t", "t", "--cancel")
-    assert cmq("run", "--ticket=t", "--retry", "--", *NOTING, stdin=lines("a", "b")) == did("a", "b")
-    assert ran(cmq) == ["a", "b"]
-
-    cmq("send", "run-t", "stray")
-    cmq("run", "--ticket=t", "--resume", "--", *NOTING, stdin=lines("c"), statuses=[7])
+def test_a_log_that_cannot_be_written_starts_no_job(cmq):
+    cmq("run", "--log", "missing/log", "--", *NOTING, stdin=lines("a"), statuses=[1])
     assert ran(cmq) == []
+    assert cmq("run", "--log", "log", "--", *NOTING, stdin=lines("a")) == did("a")
 
 
-@pytest.mark.usefixtures("broker")
-def test_a_rerun_cancels_what_was_left_unless_a_worker_holds_it(cmq):
-    cmq("queue", "create", "run-t", "--results=on")
-    cmq("send", "run-t", "--lines", "--ticket=t", "--detach", stdin=lines("old", "older"))
-    handle = cmq("receive", "run-t", "--no-ack", "-o", "template={handle}").strip()
-    rerun = ("run", "--ticket=t", "--rerun", "--", *NOTING)
-    cmq(*rerun, stdin=lines("new"), statuses=[7])
-    cmq("release", "run-t", handle)
-    done = cmq.run(*rerun, stdin=lines("new"))
-    assert (done.stdout, ran(cmq)) == (did("new"), ["new"]) and " 2 jobs" in done.stderr
-
-
-@pytest.mark.usefixtures("broker")
-def test_an_existing_queue_must_keep_results(cmq):
-    cmq("queue", "create", "run-t")
-    cmq("run", "--ticket=t", "--", *NOTING, stdin=lines("a"), statuses=[2])
-
-
-def test_a_name_starts_the_development_broker_if_there_is_no_other(cmq):
-    cmq.callback(cmq.run, "stop", statuses=None)
-    resume = ("run", "--ticket=t", "--resume", "--", *NOTING)
-    for jobs, new in ("a", ["a"]), ("ab", ["b"]):
-        done = cmq.run(*resume, stdin=lines(*jobs))
-        assert (done.stdout, ran(cmq)) == (did(*jobs), new) and "cmq stop" in done.stderr
-        assert "cmq stop" not in cmq.run(*resume, stdin=lines(*jobs)).stderr
-        cmq("stop")
-    elsewhere = dict.fromkeys(CLIENT_VARIABLES) | {"CMQ_ENDPOINT": "https://127.0.0.1:1"}
-    cmq("run", "--ticket=t", "--retry-for=0s", "--", "true", stdin=lines("a"), variables=elsewhere, statuses=[9])
+def test_a_prompt_for_a_password_stays_readable_on_a_terminal(cmq):
+    """The first job takes long enough for the progress to be drawn, and the second one asks."""
+    script = """[ "$1" = ask ] || exec sleep 1.5
+        stty -echo < /dev/tty; printf 'Password: ' > /dev/tty; read -r word < /dev/tty; echo "got $word" """
+    (cmq.home / "input").write_text(lines("wait", "ask"))
+    screen, terminal = pty.openpty()
+    cmq.callback(os.close, screen)
+    cmq.callback(os.close, terminal)
+    termios.tcsetwinsize(terminal, (24, 80))
+    command = cmq.spawn("setsid", "--ctty", "sh", "-c", '"$0" run -j1 -- sh -c "$1" < input', cmq.binary, script,
+                        stdin=terminal, stdout=terminal, stderr=terminal, variables={"TERM": "xterm"})
+    shown = read_until(screen, b"Password: ")
+    assert b"done" in shown and shown.endswith(b"Password: ")
+    assert not select.select([screen], [], [], 2)[0], os.read(screen, 4096)
+    os.write(screen, b"secret\n")
+    assert read_until(screen, b"got secret").count(b"secret") == 1
+    assert command.wait(TIMEOUT) == 0
