@@ -9,6 +9,7 @@ Both servers run on this machine, keep their data in TMPDIR, and sync each write
 of a row take turns, and the table shows their medians: of 200 single commands, three streams and 21 starts.
 
 Lines have 100 bytes, and Valkey reads them with `--pipe`. Jobs run `echo`, and xargs records nothing about them.
+A ticket syncs each job's result and output; the job log of GNU parallel has no outputs, and is not synced.
 Unlike an SDK, cmq uses a Unix socket, sends bodies unescaped, and pipelines the sends of one FIFO group.
 """
 
@@ -108,9 +109,11 @@ class Bench:
         self.row(f"{JOBS:,} jobs, two at a time", ["receive", "many", "--drain", "--parallel", "2", "--", "echo"],
                  ["xargs", "-P", "2", "-n", "1", "echo"], (None, self.file("lines", lines(JOBS))), (JOBS, JOBS))
         jobs = self.file("lines", lines(JOBS))
-        for other, words in ("xargs", ["-P", "2", "-n", "1"]), ("parallel", ["--will-cite", "-j", "2"]):
-            self.row(f"`cmq run` of {JOBS:,} jobs, beside `{other}`", ["run", "--parallel", "2", "--", "echo"],
-                     [other, *words, "echo"], (jobs, jobs), (JOBS, JOBS))
+        self.row(f"`cmq run` of {JOBS:,} jobs, beside `xargs -P`", ["run", "-j", "2", "--", "echo"],
+                 ["xargs", "-P", "2", "-n", "1", "echo"], (jobs, jobs), (JOBS, JOBS))
+        self.row("the same with `--ticket`, beside `parallel --joblog`",
+                 ["run", "-j", "2", "--ticket", "jobs", "--rerun", "--", "echo"],
+                 ["parallel", "--will-cite", "-j", "2", "--joblog", "joblog", "echo"], (jobs, jobs), (JOBS, JOBS))
         for queue in "many", "fifo":
             self.cmq("queue", "delete", queue, "--yes")
 

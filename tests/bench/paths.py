@@ -42,7 +42,7 @@ class Row:
     proof: str = "cat output"  # prints a different line for each message that the command has handled
     is_pushed: bool = False  # The row ends when the webhook has all messages.
     is_development: bool = False
-    has_own_broker: bool = False  # Its CPU time counts, but its metrics are out of reach.
+    uses_broker: bool = True
     requests_max: float | None = None  # for a message
     commits_max: float | None = None  # for a message, or as a multiple of those in the row `commits_of`
     commits_of: str = ""
@@ -106,10 +106,10 @@ ROWS = {
     "ticket": Row("`send --ndjson --ticket --detach`, each with its own attribute", empty("--results on"),
                   f"{SEND_OBJECTS} --ticket t --detach", 20_000, fields=attribute, proof="cmq export q",
                   commits_max=0.1),
-    "run": Row("`run -- echo`", "", f"{RUN} -- echo < input", JOBS, has_own_broker=True),
-    "run-ticket": Row("`run --ticket -- echo`", "", f"{RUN} --ticket t -- echo < input", JOBS),
-    "resume": Row("`run --ticket --resume`, all jobs done", f"{RUN} --ticket t -- echo < input",
-                  f"{RUN} --ticket t --resume -- echo < input", JOBS),
+    "run": Row("`run -- echo`", "", f"{RUN} -- echo < input", JOBS, uses_broker=False),
+    "run-ticket": Row("`run --ticket -- echo`", "", f"{RUN} --ticket ./t -- echo < input", JOBS, uses_broker=False),
+    "resume": Row("`run --ticket --resume`, all jobs done", f"{RUN} --ticket ./t -- echo < input",
+                  f"{RUN} --ticket ./t --resume -- echo < input", JOBS, uses_broker=False),
 }
 
 
@@ -242,7 +242,7 @@ def main() -> str | int:
         else:
             continue
         requests, commits, _ = cost_of(row)
-        counts = "- | -" if row.has_own_broker else f"{show(requests)} | {show(commits)}"
+        counts = f"{show(requests)} | {show(commits)}" if row.uses_broker else "- | -"
         print(f"| {row.title} | {counts} | {last} |", flush=True)
     return f"over the budget: {', '.join(missed)}" if options.check and missed else 0
 
