@@ -25,7 +25,7 @@ struct Slot {
     bool is_typed = false;
 };
 
-/// No option begins with a digit, so -5 is a number.
+/// Apart from -0, no option begins with a digit, so -5 is a number.
 bool is_option(std::string_view word) {
     return word.size() > 1 && word[0] == '-' && !(word[1] >= '0' && word[1] <= '9');
 }
@@ -130,12 +130,15 @@ Status Sorting::take(const Words& words) {
     for (auto& slot : slots_) {
         const auto& argument = *slot.argument;
         if (argument.kind == Argument::Kind::positional) continue;
-        options.push_back({argument.name, argument.letter, argument.kind == Argument::Kind::option,
-                           &slot.values});
+        const bool takes_value = argument.kind == Argument::Kind::option;
+        options.push_back({argument.name, argument.letter, takes_value, &slot.values});
+        if (!argument.other_letter.empty())
+            options.push_back({argument.other_letter, {}, takes_value, &slot.values});
     }
     const auto others = CMQ_TRY(parse_options(options, Words(words.begin(), options_end)));
     for (const auto& word : others) {
-        if (is_option(word)) return tl::unexpected(wrong_option(word));
+        if (is_option(word) || (word.starts_with("-0") && find_option("-0")))
+            return tl::unexpected(wrong_option(word));
         CMQ_TRY(take_value(word));
     }
     if (options_end == words.end()) return {};
@@ -173,7 +176,7 @@ Slot* Sorting::find_option(const std::string& name) {
     const auto found = std::ranges::find_if(slots_, [&](const Slot& slot) {
         const auto& argument = *slot.argument;
         return argument.kind != Argument::Kind::positional &&
-               (argument.name == name || argument.letter == name);
+               (argument.name == name || argument.letter == name || argument.other_letter == name);
     });
     return found == slots_.end() ? nullptr : &*found;
 }
@@ -310,9 +313,16 @@ Argument& Argument::one_of(std::vector<std::string> values) {
     return *this;
 }
 
-Argument& Argument::short_name(std::string text) {
+Argument& Argument::short_name(std::string text, std::string other) {
     letter = std::move(text);
+    other_letter = std::move(other);
     return *this;
+}
+
+Words Argument::short_names() const {
+    Words names{letter, other_letter};
+    std::erase(names, "");
+    return names;
 }
 
 Argument& Arguments::queue(std::string& name) {

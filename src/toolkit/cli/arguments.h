@@ -196,9 +196,10 @@ struct Argument {
     enum class Group { own, connection, general };  // of one command, or shared by many
     Kind kind = Kind::option;
     Group group = Group::own;
-    std::string name;    // "queue", "--wait"
-    std::string letter;  // "-o"; empty: none
-    std::string value;   // "DURATION"; empty for flags
+    std::string name;          // "queue", "--wait"
+    std::string letter;        // "-o"; empty: none
+    std::string other_letter;  // a second short name; empty: none
+    std::string value;         // "DURATION"; empty for flags
     std::string help;
     std::string initial;  // shown as default; empty: none
     bool is_required = false;
@@ -224,7 +225,8 @@ struct Argument {
     Argument& offers(Offer what);
     Argument& placeholder(std::string text);
     Argument& one_of(std::vector<std::string> values);
-    Argument& short_name(std::string text);
+    Argument& short_name(std::string text, std::string other = {});
+    Words short_names() const;
 };
 
 struct Example {

@@ -145,7 +145,7 @@ Error with_hint(const Context& context, const Command& command, const Arguments&
         const auto& word = words[at];
         const auto name = word.substr(0, word.find('='));
         const bool is_unknown = error.cause == Error::Cause::unknown_option &&
-                                word.starts_with('-') && !find_option(arguments, word);
+                                error.message.starts_with(no_option_named(name));
         // rabbitmqadmin writes its options as NAME=VALUE.
         const bool is_pair = name != word && error.message.find(in_quotes(word)) != word.npos;
         if (!is_unknown && !is_pair) continue;

@@ -95,7 +95,9 @@ std::string description_of(const Command& command, const Arguments& arguments) {
 std::string label_of(const Argument& argument) {
     if (argument.kind == Argument::Kind::positional)
         return upper(argument.name) + (argument.is_repeated ? "..." : "");
-    auto label = argument.letter.empty() ? argument.name : argument.letter + ", " + argument.name;
+    auto names = argument.short_names();
+    names.push_back(argument.name);
+    auto label = joined(names, ", ");
     if (!argument.value.empty()) label += ' ' + argument.value;
     return label;
 }

@@ -140,7 +140,7 @@ std::string nearest_command(const Commands& commands, const std::string& first,
 /// Returns the names that an option may have here: `--MessageGroupId` may be `--group`.
 Words option_names_for(const std::string& name) {
     const bool is_letter = name.size() >= 2 && name[0] == '-' && name[1] != '-' &&
-                           (name.size() == 2 || name.find_first_of("0123456789{") == 2);
+                           (name.size() == 2 || !std::isalpha(static_cast<unsigned char>(name[2])));
     if (is_letter) return {name.substr(1, 1)};  // -j, -j4, -I{}
     auto parts = parts_of(name);
     Words names{joined(parts, "-")};

@@ -15,7 +15,7 @@ std::vector<std::string> option_names(const Arguments& arguments) {
     for (const auto& argument : arguments.all()) {
         if (argument.kind == Argument::Kind::positional) continue;
         names.push_back(argument.name);
-        if (!argument.letter.empty()) names.push_back(argument.letter);
+        for (const auto& letter : argument.short_names()) names.push_back(letter);
     }
     return names;
 }
@@ -98,9 +98,9 @@ std::string bash_cases(const Described& described) {
     std::string inner;
     for (const auto& argument : arguments.all()) {
         if (argument.kind != Argument::Kind::option) continue;
-        inner += "                " + argument.name +
-                 (argument.letter.empty() ? "" : '|' + argument.letter) + ") " +
-                 bash_candidates(argument) + "; return;;\n";
+        inner += "                " + argument.name;
+        for (const auto& letter : argument.short_names()) inner += '|' + letter;
+        inner += ") " + bash_candidates(argument) + "; return;;\n";
     }
     const auto positionals = arguments.positionals();
     std::string text = "        " + pattern_of(*command) + ")\n";
@@ -228,8 +228,8 @@ std::string zsh_specs(const Arguments& arguments) {
         const bool is_flag = argument.kind == Argument::Kind::flag;
         const auto tail = is_flag ? help : help + value;
         text += " \\\n            " + shell_quoted(argument.name + (is_flag ? "" : "=") + tail);
-        if (!argument.letter.empty())
-            text += " \\\n            " + shell_quoted(argument.letter + tail);
+        for (const auto& letter : argument.short_names())
+            text += " \\\n            " + shell_quoted(letter + tail);
     }
     return text;
 }
@@ -325,7 +325,7 @@ std::string fish_arguments(const Described& described) {
         const auto help = " -d " + shell_quoted(argument.help) + '\n';
         if (argument.kind == Argument::Kind::positional) continue;
         text += begin + " -l " + argument.name.substr(2);
-        if (!argument.letter.empty()) text += " -s " + argument.letter.substr(1);
+        for (const auto& letter : argument.short_names()) text += " -s " + letter.substr(1);
         text += (argument.kind == Argument::Kind::flag ? "" : fish_action(argument)) + help;
     }
     const auto positionals = described.arguments.positionals();
