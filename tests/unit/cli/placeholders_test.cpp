@@ -85,6 +85,58 @@ TEST_SUITE("unit/cli") {
         CHECK(Placeholders{true}.warnings({"cp", "My Out/{1}/{}"}).size() == 1);
     }
 
+    TEST_CASE("cmq run refuses certain code, and takes only plain values for possible code") {
+        const Placeholders rules{.is_on = true, .is_own_input = true};
+        const auto is_program = [](const std::string& name) { return name == "gzip"; };
+        const auto verdict = [&](const std::string& line) -> std::string {
+            const auto words = command_of(line);
+            if (!rules.check(words, is_program)) return "refused";
+            REQUIRE(rules.fill(words, {"a.b", "1"}, is_program));
+            return rules.fill(words, {"a b", "1"}, is_program) ? "any" : "plain";
+        };
+        const std::vector<std::pair<std::string, std::string>> verdicts{
+            {"any",
+             "python3 {}|bash {}|awk -f {}|awk {print} {}|awk -F , -v a={} -f p|jq . {}|jq -f {}|"
+             "jq --arg a {} .|perl -pe s/a/b/ {}|gzip -c {}|grep sh -c {}|echo awk {}|echo jq|"
+             "cp {} {.}@2x.png|tool a={},b+c|git show HEAD@{1} {}|git show @{u}:a/b {}|"
+             "cp {} My^Out/{/}|tool -o jsonpath={.a.b} {}|tool {:05d} {}|parallel echo ::: {}|"
+             "env GPU={%} tool {}|grep > {}"},
+            {"plain",
+             "ssh {} uptime|ssh -p 22 -v {} uptime|ssh -l {} host id|ssh host gzip|ssh host A={} b|"
+             "ssh host gzip^{}|ufw allow ssh from|./train -c {}|sed -e s/a/{}/|bash -e {}|"
+             "perl -c {}|python3 a.py -c {}|python3 -m a -c {}|flock l gzip -c {}|psql -c a^{}|"
+             "echo Processing^{}|watch gzip^in/{}|docker run --name node -e A={} image"},
+            {"refused",
+             "{}|./{} a|sh -c {}|bash -o pipefail -lc a^{}|docker run image sh -c a^{}|"
+             "python3 -uc a({})|perl -ne{}|ruby -e {}|node --eval={}|php -r {}|awk|awk -F: /{}/ f|"
+             "sudo -u a gawk -v a=b {} f|jq -r .{} f|jq --arg a b {}|su - a -c b^{}|"
+             "flock -w 5 l -c a^{}|ssh host|ssh -p 22 host -- ./{} a|timeout 5 ssh host {}^a|"
+             "cp {} {%.}|cp {} out/{/:}.png|cp {} {%.a}|cp {} {@(a)}|cp {} {..}|"
+             "cp {} {name}@2x.png|cp {} out/{:03d}.png|echo {%}|gzip ::: a|gzip :::: a"}};
+        for (const auto& group : verdicts)
+            for (const auto part : cmq::split(group.second, '|')) {
+                const std::string line(part);
+                INFO(line);
+                CHECK(verdict(line) == group.first);
+            }
+    }
+
+    TEST_CASE("a row is identified by the columns that the command uses") {
+        const Placeholders rules{true, ","};
+        const auto are_same = [&](const std::string& line, const char* first, const char* second) {
+            return rules.used_part(command_of(line), first) ==
+                   rules.used_part(command_of(line), second);
+        };
+        CHECK(are_same("mail {1} {#}", "ann,1", " ann ,2,3"));
+        CHECK(are_same("cp {3} out/{1/}", "a,b,c", "a,x,c"));
+        CHECK_FALSE(are_same("mail {1}", "ann,1", "bob,1"));
+        CHECK_FALSE(are_same("mail {1} {2}", "ab,c", "a,bc"));
+        CHECK_FALSE(are_same("mail {1}", ",a", ","));
+        for (const auto* all : {"mail", "mail {} {1}"}) CHECK_FALSE(are_same(all, "a,1", "a,2"));
+        for (const auto* row : {"a", "a,\"b"}) CHECK(rules.used_part({"mail", "{2}"}, row) == row);
+        CHECK(Placeholders{true}.used_part({"mail", "{/}"}, "a/b,c") == "a/b,c");
+    }
+
     TEST_CASE("an empty row has no command, and an empty value in a path fails") {
         const Placeholders loose{true, ","}, csv{true, {}, true};
         for (const auto& rules : {loose, csv}) {

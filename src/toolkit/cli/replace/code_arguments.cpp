@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "base/text.h"
+
 namespace cmq::cmd {
 namespace {
 
@@ -23,6 +25,8 @@ std::string before_program(const std::string& options) {
            R"(|-?\d[\w.]*|\w+=[^\0]*))*)*)" + folder;
 }
 
+constexpr auto wrapper_options =
+    R"(-[^\0]*|(-[Cfgou]|--(chdir|group|unset|user))\0[^\0]*|(-s|--signal)\0[A-Z]\w*)";
 constexpr auto interpreter_options = R"(([-+]\w*[oO]\0\w+\0|[-+][^\0]*\0)*)";
 
 /// Returns a pattern for a shell's name and options, up to its script.
@@ -57,6 +61,45 @@ bool follows_code_option(const std::string& line) {
     std::string option;
     return (RE2::PartialMatch(line, letter, &option) && !takes_data_after(line, option)) ||
            RE2::PartialMatch(line, name) || RE2::PartialMatch(line, combined);
+}
+
+/// Returns whether the placeholder is in the program text of an interpreter other than a shell.
+bool is_in_program_text(const std::string& line) {
+    static const RE2 text(
+        before_program(wrapper_options) +
+            R"(((python[\d.]*\0(-[bBdEiIOqsSuvx]+\0)*-[bBdEiIOqsSuvx]*c\0?)"
+            R"(|(perl|ruby)[\d.]*\0(-[^\0]*\0)*-[\dalnpsw]*e\0?|perl\0(-[^\0]*\0)*-[\dalnpsw]*E\0?)"
+            R"(|node(js)?\0(-[^\0]*\0)*(-e|-p|-pe|--eval|--print)[\0=])"
+            R"(|php[\d.]*\0-r\0|(lua[\d.]*|Rscript)\0-e\0)[^\0]*)"
+            // The program of awk and jq is their first operand, unless an option names a file.
+            R"(|([gmn]?awk\0(-[Fv]\0?[^\0]+\0|--\0)*)"
+            R"(|jq\0(-[acCejMnrRsS]+\0|--(tab|slurp|args|\w+-(input|output|keys|status))\0)"
+            R"(|--(arg|argjson|rawfile|slurpfile)\0[^\0]*\0[^\0]*\0)*)([^\0-][^\0]*)?)$)",
+        RE2::Latin1);
+    return RE2::PartialMatch(line, text);
+}
+
+/// A shell counts behind any program, such as docker, but not as the pattern of `grep sh -c`.
+bool is_in_shell_script(const std::string& line) {
+    static const RE2 shell(R"([\0/]()" + before_script() + R"(|(c|tc|fi)sh\0-c\0)[^\0]*$)",
+                           RE2::Latin1);
+    static const RE2 starts_shell(
+        before_program(wrapper_options) +
+            R"((su\0([^\0]*\0)*|flock\0((-[wE]|--timeout|--wait)\0[^\0]*\0|-[^\0]*\0)*)"
+            R"([^\0-][^\0]*\0)(-l?c\0|--command[\0=])[^\0]*$)",
+        RE2::Latin1);
+    return (RE2::PartialMatch(line, shell) && !takes_data_after(line, "c")) ||
+           RE2::PartialMatch(line, starts_shell);
+}
+
+/// Returns whether the placeholder is in the first word of the command that ssh runs.
+bool starts_ssh_command(const std::string& line) {
+    static const std::string options =
+        R"((-[46AaCfGgKkMNnqsTtVvXxYy]*([BbcDEeFIiJLlmOoPpQRSWw]\0?[^\0]+)?\0|--\0)*)";
+    static const RE2 start(before_program(wrapper_options) + R"(ssh\0)" + options +
+                               R"([^\0-][^\0]*\0)" + options + R"(\s*([^\0\s=-][^\0\s=]*)?$)",
+                           RE2::Latin1);
+    return RE2::PartialMatch(line, start);
 }
 
 bool is_url_shape(const std::string& shape) {
@@ -111,20 +154,32 @@ bool expands_first_argument(std::string script) {
 std::optional<std::string> danger_of_position(std::span<const std::string> before,
                                               std::string_view start) {
     if (before.empty()) return "the body would choose the program";
-    auto line = line_of_words(before);
-    // The ssh of `rsync -e ssh` or `grep ssh` does not get the body.
-    if (RE2::PartialMatch(line, R"([\0/]ssh\0)") && !takes_data_after(line, "c"))
+    if (follows_ssh(before))
         return "ssh would run the body as shell code; leave out --replace and --arg, and read "
                R"x(standard input: ssh HOST '... "$(cat)" ...')x";
-    if (!follows_code_option(line.append(start))) return {};
+    if (!follows_code_option(line_of_words(before).append(start))) return {};
     return "after an option such as -c or -e, the body could run as code; pass it to a script as "
            "an argument: " +
            std::string(safe_shell_form);
 }
 
+bool follows_ssh(std::span<const std::string> before) {
+    static const RE2 ssh(R"([\0/]ssh\0)", RE2::Latin1);
+    const auto line = line_of_words(before);
+    // The ssh of `rsync -e ssh` or `grep ssh` does not get the body.
+    return RE2::PartialMatch(line, ssh) && !takes_data_after(line, "c");
+}
+
+CertainCode certain_code_at(std::span<const std::string> before, std::string_view start) {
+    if (before.empty()) return CertainCode::program;
+    const auto line = line_of_words(before).append(start);
+    if (is_in_shell_script(line)) return CertainCode::shell_script;
+    if (is_in_program_text(line)) return CertainCode::program_text;
+    return starts_ssh_command(line) ? CertainCode::ssh_command : CertainCode::none;
+}
+
 std::optional<std::size_t> find_script_needing_argument(std::span<const std::string> words) {
-    static const auto start = before_program(
-        R"(-[^\0]*|(-[Cfgou]|--(chdir|group|unset|user))\0[^\0]*|(-s|--signal)\0[A-Z]\w*)");
+    static const auto start = before_program(wrapper_options);
     static const RE2 shell('(' + start + before_script() + R"()[^\0])", RE2::Latin1);
     std::string before;
     if (!RE2::PartialMatch(line_of_words(words), shell, &before)) return {};
@@ -156,6 +211,17 @@ bool is_plain_shape(const std::string& shape) {
 
 bool is_data_shape(const std::string& shape, const IsProgram& is_program) {
     return is_plain_shape(shape) || is_url_shape(shape) || is_path_shape(shape, is_program);
+}
+
+bool is_word_shape(const std::string& shape) {
+    static const RE2 word(R"([\0\pL\pM\pN_./:@+,=-]*)");
+    return RE2::FullMatch(shape, word);
+}
+
+bool is_plain_value(const std::string& value) {
+    if (value.empty() || value.starts_with('-')) return false;
+    // Compiling the classes of Unicode takes longer than a small job.
+    return has_only(value, "_./:@+,=-") || (value.find('\0') == value.npos && is_word_shape(value));
 }
 
 }  // namespace cmq::cmd

@@ -4,83 +4,50 @@
 
 #include <algorithm>
 #include <span>
-#include <string_view>
 #include <utility>
 
 #include "base/text.h"
 #include "cli/replace/columns.h"
+#include "cli/replace/placeholder_uses.h"
 #include "cli/text.h"
 
 namespace cmq::cmd {
 namespace {
 
-struct PlaceholderUse {
-    std::size_t at = 0;
-    std::string text{}, column{}, modifier{};  // "{2/.}", "2" and "/."
-};
-
-/// Also finds those of GNU parallel that are not supported, but not a shell's ${1} and ${#}.
-std::vector<PlaceholderUse> placeholders_in(const std::string& word) {
-    static const RE2 pattern(R"((\$\{(?:\d+|#)\}|\{(-?\d+|)([./+]*|[#%]+|=.*=)\}))");
-    std::vector<PlaceholderUse> all;
-    re2::StringPiece rest(word);
-    for (PlaceholderUse one;
-         RE2::FindAndConsume(&rest, pattern, &one.text, &one.column, &one.modifier);) {
-        one.at = word.size() - rest.size() - one.text.size();
-        if (!one.text.starts_with('$')) all.push_back(one);
+/// Returns why `one`, in the last of `words`, is certainly code; empty if it may be data.
+std::string certainty_about_position(std::span<const std::string> words,
+                                     const PlaceholderUse& one) {
+    switch (certain_code_at(words.first(words.size() - 1), words.back().substr(0, one.at))) {
+        case CertainCode::none:
+            break;
+        case CertainCode::program:
+            return "the line would choose the program; to run a file of commands, write: "
+                   R"(cmq run -- sh -c 'eval "$1"' < FILE)";
+        case CertainCode::shell_script:
+            return "the shell would run the line as code; use --shell '... {} ...', which quotes "
+                   "the line, or pass the line as an argument: " +
+                   std::string(safe_shell_form);
+        case CertainCode::program_text:
+            return "the line would become part of the program's text; pass the line as an "
+                   "argument or variable, as in awk -v name={} or jq --arg name {}. If the braces "
+                   "are the program's own, write { }, or put the program into a file";
+        case CertainCode::ssh_command:
+            return "the line would choose the command that ssh runs; name the command, as in: "
+                   "ssh HOST gzip {}";
     }
-    return all;
-}
-
-std::string argument_shape(std::string word) {
-    for (const auto& one : placeholders_in(word))
-        word.replace(one.at, one.text.size(), one.text.size(), '\0');
-    return word;
-}
-
-/// Without a separator, the {3} of "[0-9]{3}" is not meant as a column.
-std::vector<PlaceholderUse> placeholders_to_fill(const Placeholders& rules,
-                                                 const std::string& word) {
-    if (!rules.is_on && word != "{}") return {};
-    auto all = placeholders_in(word);
-    if (!rules.has_columns() && !is_plain_shape(argument_shape(word)))
-        std::erase_if(all, [](const PlaceholderUse& one) { return !one.column.empty(); });
-    return all;
-}
-
-std::vector<std::string> with_placeholder(const Placeholders& rules,
-                                          std::vector<std::string> words) {
-    const auto has_none = [&](const auto& word) {
-        return placeholders_to_fill(rules, word).empty();
-    };
-    if (std::ranges::all_of(words, has_none)) words.emplace_back("{}");
-    return words;
-}
-
-/// Returns the index of a word with a placeholder that would become a shell script's $0.
-std::optional<std::size_t> find_value_after_script(const Placeholders& rules,
-                                                   std::span<const std::string> words) {
-    for (std::size_t at = 0; at < words.size(); ++at)
-        if (!placeholders_to_fill(rules, words[at]).empty() &&
-            ends_with_shell_script(words.first(at)))
-            return at;
     return {};
 }
 
-/// Returns why `one` cannot be filled in the last of `words`; empty if it can.
-std::string placeholder_objection(const Placeholders& rules, std::span<const std::string> words,
-                                  const PlaceholderUse& one, const IsProgram& is_program) {
-    const auto& word = words.back();
-    if (auto danger = danger_of_position(words.first(words.size() - 1), word.substr(0, one.at)))
-        return *std::move(danger);
-    if (!is_data_shape(argument_shape(word), is_program))
-        return "the argument could be code; begin a path that has blanks with ./, or pass the body "
-               "to a script as an argument: " +
-               std::string(safe_shell_form);
+constexpr auto known_placeholders =
+    "the placeholders are {}, {.}, {/}, {//}, {/.}, {#}, {%}, and {1} to {9999}";
+
+/// Returns why `one` cannot be filled in `word`, wherever that stands; empty if it can.
+std::string objection_to_form(const Placeholders& rules, const std::string& word,
+                              const PlaceholderUse& one) {
     if (!RE2::FullMatch(one.text, R"(\{([#%]|([1-9]\d{0,3})?(/?\.?|//))\})"))
-        return "the placeholders are {}, {.}, {/}, {//}, {/.}, {#}, {%}, and {1} to {9999}";
+        return known_placeholders;
     if (!rules.has_columns()) return one.column.empty() ? "" : "a column needs --colsep or --csv";
-    if (one.column.empty() && word != "{}" && one.text != "{#}" && one.text != "{%}")
+    if (one.column.empty() && word != "{}" && !one.is_number())
         return "with --colsep or --csv, name a column, as in {1" + one.modifier + '}';
     return {};
 }
@@ -89,99 +56,95 @@ std::string quoted_argument(const std::string& word) {
     return in_quotes(printable(shortened(word, 40)));
 }
 
-Result<std::vector<std::string>> columns_of_body(const Placeholders& rules,
-                                                 const std::string& body) {
-    if (!rules.has_columns()) return std::vector{body};
-    if (rules.is_csv && !rules.separator && RE2::PartialMatch(body, R"(^[^",]*[;\t|])"))
-        return fail(Code::invalid,
-                    "the first column has a semicolon, tab or bar; name the separator, as in "
-                    "--colsep ';' or --colsep ,");
-    const auto syntax = rules.keeps_quotes ? RowSyntax::exact : RowSyntax::plain;
-    auto row =
-        scan_row(body, rules.separator.value_or(","), rules.is_csv ? RowSyntax::csv_body : syntax);
-    if (row) return std::move(row->cells);
-    if (rules.is_csv)
-        row.error().message +=
-            "; check the row and --colsep, or send the table with cmq send --csv";
-    return tl::unexpected(row.error());
+/// Returns the error for `part` of `word`, or for all of it if `part` is empty.
+tl::unexpected<Error> cannot_fill(const Placeholders& rules, const std::string& part,
+                                  const std::string& word, const std::string& why) {
+    return fail(Code::invalid, std::string(rules.is_own_input ? "" : "--replace ") +
+                                   "cannot fill " + (part.empty() ? "" : part + " in ") +
+                                   (rules.is_script ? "the script" : quoted_argument(word)) + ": " +
+                                   why);
 }
 
-std::string part_of_path(std::string path, std::string_view modifier) {
-    static const RE2 last_name("/*[^/]*/*$", RE2::Latin1), extension(R"(\.[^/.]*$)", RE2::Latin1);
-    if (modifier == "//") {
-        const auto* top = path.starts_with('/') ? "/" : ".";
-        RE2::Replace(&path, last_name, "");
-        return path.empty() ? top : path;
-    }
-    if (modifier.starts_with('/')) path.erase(0, path.rfind('/') + 1);
-    if (modifier.ends_with('.')) RE2::Replace(&path, extension, "");
-    return path;
-}
-
-Result<std::string> placeholder_value(const PlaceholderUse& one, const Placeholders::Job& job,
-                                      const std::vector<std::string>& columns) {
-    if (one.modifier == "#") return job.number;
-    if (one.modifier == "%") return std::to_string(job.slot);
-    const auto column = one.column.empty() ? 1 : std::stoul(one.column);
-    if (column > columns.size()) return fail(Code::invalid, "the body has no column " + one.column);
-    return part_of_path(columns[column - 1], one.modifier);
-}
-
-bool has_slash_or_extension(const std::string& shape) {
-    static const RE2 slash_or_extension(R"(/|\.[\0\w]+$)", RE2::Latin1);
-    return RE2::PartialMatch(shape, slash_or_extension);
-}
-
-/// Refuses a form such as {title} in a path and, with columns, in any argument that is not code.
+/// Refuses the placeholders of other tools, such as {%.} and {^.txt}, in an argument that is not
+/// code. A name such as {title} is refused in a path and, with columns, in any such argument.
 Status check_for_names(const Placeholders& rules, const std::string& word) {
-    static const RE2 named(R"((\{[\pL_][\pL\pM\pN_ -]*[./]*\}))");
-    std::string name, shape = argument_shape(word);
     // A blank after a slash is more likely awk, as in '/error/ {print}'.
-    if (!RE2::PartialMatch(word, named, &name) || word.find("/ ") != word.npos) return {};
-    RE2::GlobalReplace(&shape, named, std::string(1, '\0'));
-    if (!is_data_shape(shape, [](const std::string&) { return false; })) return {};
-    if (!rules.has_columns() && !has_slash_or_extension(shape)) return {};
-    return fail(Code::invalid, "--replace cannot fill " + name + " in " + quoted_argument(word) +
-                                   ": write {} for the body, and {1}, {2} and so on for columns; "
-                                   "if the braces are text, put them into a script: " +
-                                   safe_shell_form);
+    auto shape = argument_shape(word);
+    if (shape.find('{') == shape.npos || word.find("/ ") != word.npos) return {};
+    static const RE2 foreign(R"((\{\d*(?:[%#^@/][^\0{},\s]+|:)\}))");
+    static const RE2 named(R"((\{(?:[\pL_][\pL\pM\pN_ -]*[./]*|\d*:[^\0{},\s]+)\}))");
+    std::string name;
+    const bool is_foreign = RE2::PartialMatch(shape, foreign, &name);
+    if (!is_foreign && !RE2::PartialMatch(shape, named, &name)) return {};
+    for (const auto* form : {&foreign, &named})
+        RE2::GlobalReplace(&shape, *form, std::string(1, '\0'));
+    // The braces of HEAD@{upstream} are git's.
+    const bool is_word = rules.is_own_input && word.find("@{") == word.npos && is_word_shape(shape);
+    if (!is_word && !is_data_shape(shape, [](const std::string&) { return false; })) return {};
+    if (!is_foreign && !rules.has_columns() && !has_slash_or_extension(shape)) return {};
+    return cannot_fill(rules, name, word,
+                       std::string(known_placeholders) + "; if the braces are text, put them " +
+                           (rules.is_script ? "in single quotes"
+                                            : "into a script: " + std::string(safe_shell_form)));
 }
 
-/// `start` is the filled part of `word` before `one`. The query of a URL is not part of its path.
-bool is_in_path(const std::string& word, const PlaceholderUse& one, std::string_view start) {
-    if (word.find('?') < one.at) return false;
-    return !one.modifier.empty() || start.ends_with('/') ||
-           has_slash_or_extension(argument_shape(word));
-}
-
-Result<std::vector<std::string>> fill_words(const Placeholders& rules,
-                                            const std::vector<std::string>& words,
-                                            const Placeholders::Job& job,
-                                            const std::vector<std::string>& columns) {
-    std::vector<std::string> filled;
-    auto all = with_placeholder(rules, words);
-    if (const auto zero = find_value_after_script(rules, all)) all.push_back(all[*zero]);
-    for (const auto& word : all) {
-        if (word == "{}") {
-            filled.insert(filled.end(), columns.begin(), columns.end());
-            continue;
+Status check_placeholders_of(const Placeholders& rules, const ScriptCommand& command,
+                             const IsProgram& is_program) {
+    auto all = command.words;
+    all.insert(all.end(), command.data.begin(), command.data.end());
+    for (std::size_t at = 0; at < all.size(); ++at) {
+        CMQ_TRY(check_for_names(rules, all[at]));
+        const std::span<const std::string> seen(all.data(), at + 1);
+        for (const auto& one : placeholders_to_fill(rules, all[at])) {
+            std::string why;
+            if (at < command.words.size())
+                why = rules.is_own_input ? certainty_about_position(seen, one)
+                                         : doubt_about_position(rules, seen, one, is_program);
+            if (why.empty()) why = objection_to_form(rules, all[at], one);
+            if (!why.empty())
+                return cannot_fill(rules, rules.is_script ? one.text : "", all[at], why);
         }
-        auto& text = filled.emplace_back();
-        std::size_t from = 0;
-        for (const auto& one : placeholders_to_fill(rules, word)) {
-            const auto value = CMQ_TRY(placeholder_value(one, job, columns));
-            text.append(word, from, one.at - from).append(value);
-            from = one.at + one.text.size();
-            // {//} turns an empty column into ".".
-            const bool is_empty =
-                one.modifier == "//" ? placeholder_value({.column = one.column}, job, columns) == ""
-                                     : value.empty();
-            if (is_empty && is_in_path(word, one, text))
-                return fail(Code::invalid, one.text + " is empty in a path");
-        }
-        text.append(word, from);
     }
-    return filled;
+    return {};
+}
+
+/// Returns `words` as the user would type them.
+std::string typed_words(std::vector<std::string> words) {
+    for (auto& word : words)
+        if (!is_plain_shape(argument_shape(word))) word = shell_word(word);
+    return joined(words, " ");
+}
+
+/// Refuses the ::: and :::: with which GNU parallel takes its input from the command line.
+Status check_for_sources(const std::vector<std::string>& words) {
+    constexpr std::ptrdiff_t shown_max = 5;
+    const auto is_source = [](const std::string& word) {
+        return word == ":::" || word == "::::" || word == ":::+" || word == "::::+";
+    };
+    const auto is_parallel = [](const auto& word) { return ('/' + word).ends_with("/parallel"); };
+    const auto source = std::ranges::find_if(words, is_source);
+    if (source == words.end() || std::any_of(words.begin(), source, is_parallel)) return {};
+    const auto text = "the jobs come from standard input, not from " + *source + "; ";
+    if (std::ranges::count_if(words, is_source) > 1)
+        return fail(Code::invalid,
+                    text + "write a line for each combination, and split it with --colsep");
+    const auto shown = std::min(words.end() - source - 1, shown_max);
+    std::vector<std::string> values(source + 1, source + 1 + shown);
+    if (source + 1 + shown != words.end()) values.emplace_back("...");
+    return fail(Code::invalid,
+                text + "write: " + (source->starts_with("::::") ? "cat " : R"(printf '%s\n' )") +
+                    typed_words(values) + " | cmq run -- " +
+                    (source == words.begin() ? "PROGRAM" : typed_words({words.begin(), source})));
+}
+
+/// Refuses a command whose only placeholder is {%}, which is the base name in rush.
+Status check_for_lone_slot(const Placeholders& rules, const std::vector<std::string>& words) {
+    for (const auto& word : words)
+        for (const auto& one : placeholders_to_fill(rules, word))
+            if (one.text != "{%}") return {};
+    return fail(Code::invalid,
+                "the program would not get the line, since {%} is the number of the slot; add {} "
+                "for the line, or write {/} for its base name");
 }
 
 /// Returns `words` for a shell, with a word for $0 after the script, and then the body.
@@ -193,9 +156,7 @@ std::string with_argument_zero(const Placeholders& rules, std::vector<std::strin
     if (zero + 1 == words.size()) words.emplace_back("{}");
     // A message escapes line breaks, so a copy of such a script would be a different script.
     if (has_control_characters(words[script])) words[script] = "<your script>";
-    for (auto& word : words)
-        if (!is_plain_shape(argument_shape(word))) word = shell_word(word);
-    return "-- " + joined(words, " ");
+    return "-- " + typed_words(std::move(words));
 }
 
 }  // namespace
@@ -207,19 +168,23 @@ Status Placeholders::check(const std::vector<std::string>& words,
     if (!is_on) return {};
     if (words.empty()) return fail(Code::invalid, "--replace needs a program after --");
     if (separator) CMQ_TRY(check_column_separator(*separator));
-    std::vector<std::string> seen;
-    for (const auto& word : with_placeholder(*this, words)) {
-        CMQ_TRY(check_for_names(*this, word));
-        seen.push_back(word);
-        for (const auto& one : placeholders_to_fill(*this, word))
-            if (const auto why = placeholder_objection(*this, seen, one, is_program); !why.empty())
-                return fail(Code::invalid,
-                            "--replace cannot fill " + quoted_argument(word) + ": " + why);
-    }
-    return {};
+    if (is_own_input) CMQ_TRY(check_for_sources(words));
+    const auto all = with_placeholder(*this, words);
+    const auto commands = commands_in(*this, all);
+    if (is_script && all != words && (!commands || commands->back().words == Words{"{}"}))
+        return fail(Code::invalid,
+                    "the script has no placeholder; write {} where the line belongs");
+    if (!commands) return tl::unexpected(commands.error());
+    for (const auto& command : *commands)
+        CMQ_TRY(check_placeholders_of(*this, command, is_program));
+    return is_own_input ? check_for_lone_slot(*this, all) : Status{};
 }
 
 Status Placeholders::check_script(const std::vector<std::string>& words, BodyIn body) const {
+    if (is_script) {
+        if (!find_script_needing_argument(words)) return {};
+        return fail(Code::invalid, "with --shell, $1 and $@ are empty; write {} for the line");
+    }
     const bool is_filled = body != BodyIn::input;
     const auto all = is_filled ? with_placeholder(*this, words) : words;
     if (body == BodyIn::batch_arguments && reads_only_first_argument(all))
@@ -278,13 +243,6 @@ std::optional<std::string> Placeholders::code_warning(const std::vector<std::str
         if (all[at] == "{}")
             if (auto danger = danger_of_position({all.data(), at}, "")) return danger;
     return {};
-}
-
-Result<std::vector<std::string>> Placeholders::fill(const std::vector<std::string>& words,
-                                                    const Job& job) const {
-    const auto columns = CMQ_TRY(columns_of_body(*this, job.body));
-    if (has_columns() && are_all_empty(columns)) return std::vector<std::string>{};
-    return fill_words(*this, words, job, columns);
 }
 
 }  // namespace cmq::cmd
