@@ -97,7 +97,7 @@ TEST_SUITE("unit/cli") {
         const std::vector<std::pair<std::string, std::string>> verdicts{
             {"any",
              "python3 {}|bash {}|awk -f {}|awk {print} {}|awk -F , -v a={} -f p|jq . {}|jq -f {}|"
-             "jq --arg a {} .|perl -pe s/a/b/ {}|gzip -c {}|grep sh -c {}|echo awk {}|echo jq|"
+             "jq --arg a {} .|perl -pe s/a/b/ {}|gzip -c {}|echo awk {}|echo jq|"
              "cp {} {.}@2x.png|tool a={},b+c|git show HEAD@{1} {}|git show @{u}:a/b {}|"
              "cp {} My^Out/{/}|tool -o jsonpath={.a.b} {}|tool {:05d} {}|parallel echo ::: {}|"
              "env GPU={%} tool {}|grep > {}"},
@@ -105,7 +105,8 @@ TEST_SUITE("unit/cli") {
              "ssh {} uptime|ssh -p 22 -v {} uptime|ssh -l {} host id|ssh host gzip|ssh host A={} b|"
              "ssh host gzip^{}|ufw allow ssh from|./train -c {}|sed -e s/a/{}/|bash -e {}|"
              "perl -c {}|python3 a.py -c {}|python3 -m a -c {}|flock l gzip -c {}|psql -c a^{}|"
-             "echo Processing^{}|watch gzip^in/{}|docker run --name node -e A={} image"},
+             "echo Processing^{}|watch gzip^in/{}|grep sh -c {}|docker run --name node -e A={} "
+             "image"},
             {"refused",
              "{}|./{} a|sh -c {}|bash -o pipefail -lc a^{}|docker run image sh -c a^{}|"
              "python3 -uc a({})|perl -ne{}|ruby -e {}|node --eval={}|php -r {}|awk|awk -F: /{}/ f|"
