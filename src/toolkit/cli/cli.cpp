@@ -49,7 +49,8 @@ Arguments before_command() {
 const Argument* find_option(const Arguments& arguments, const std::string& word) {
     const auto name = word.substr(0, word.find('='));
     for (const auto& argument : arguments.all())
-        if (argument.name == name || argument.letter == name) return &argument;
+        if (argument.name == name || argument.letter == name || argument.other_letter == name)
+            return &argument;
     return nullptr;
 }
 
@@ -144,8 +145,10 @@ Error with_hint(const Context& context, const Command& command, const Arguments&
          at += words_of_option(arguments, words[at])) {
         const auto& word = words[at];
         const auto name = word.substr(0, word.find('='));
+        const auto* letter = find_option(arguments, word.substr(0, 2));  // the -j of -j4
         const bool is_unknown = error.cause == Error::Cause::unknown_option &&
-                                error.message.starts_with(no_option_named(name));
+                                word.starts_with('-') && !find_option(arguments, word) &&
+                                (!letter || letter->kind != Argument::Kind::option);
         // rabbitmqadmin writes its options as NAME=VALUE.
         const bool is_pair = name != word && error.message.find(in_quotes(word)) != word.npos;
         if (!is_unknown && !is_pair) continue;
