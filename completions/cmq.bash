@@ -609,26 +609,20 @@ _cmq() {
             fi;;
         'run')
             case "$before" in
-                --parallel) COMPREPLY=(); return;;
+                --shell) COMPREPLY=(); return;;
+                --parallel|-j|-P) COMPREPLY=(); return;;
                 --attempts) COMPREPLY=(); return;;
                 --job-timeout) COMPREPLY=(); return;;
+                --timeout) COMPREPLY=(); return;;
                 --halt) COMPREPLY=(); return;;
                 --log) _cmq_files -f; return;;
                 --colsep) COMPREPLY=(); return;;
                 --ticket) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json ndjson template='; return;;
-                --retry-for) COMPREPLY=(); return;;
-                --context) _cmq_names context list; return;;
-                --endpoint) COMPREPLY=(); return;;
-                --ca-file) _cmq_files -f; return;;
-                --secret-id) COMPREPLY=(); return;;
-                --secret-key-file) _cmq_files -f; return;;
-                --timeout) COMPREPLY=(); return;;
-                --namespace) _cmq_names namespace list; return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--parallel --attempts --job-timeout --halt --unordered --log --null --ndjson --exact --csv --skip-header --colsep --ticket --resume --retry --rerun --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--shell --parallel -j -P --attempts --job-timeout --timeout --halt --unordered --log --null -0 --ndjson --exact --csv --skip-header --colsep --ticket --resume --retry --rerun --output -o --color --help -h'
             else
                 COMPREPLY=()
             fi;;
