@@ -31,7 +31,7 @@ def unfinished(batch):
 
 
 def is_broker_running(cmq):
-    return cmq.run("queue", "list", "--retry-for=0s", statuses=[0, 9]).returncode == 0
+    return cmq.run("queue", "list", statuses=[0, 9]).returncode == 0
 
 
 @pytest.mark.parametrize("is_running", [False, True], ids=["stopped", "running"])

@@ -1,5 +1,6 @@
 """What the tests of `cmq run` share: jobs that note their runs, and ways to interrupt them."""
 
+import signal
 import subprocess
 from pathlib import Path
 
@@ -42,9 +43,10 @@ def is_running(pid):
 
 
 def start_run(cmq, *words, jobs, **options):
-    """Returns the command, which has a process group of its own, as in a shell."""
+    """Returns the command, which has its own process group and does not ignore SIGINT, as on a terminal."""
     (cmq.home / "input").write_text(lines(*jobs))
-    options = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True, "process_group": 0, **options}
+    options = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True, "process_group": 0,
+               "preexec_fn": lambda: signal.signal(signal.SIGINT, signal.SIG_DFL), **options}
     with open(cmq.home / "input") as source:
         return cmq.start("run", *words, stdin=source, **options)
 

@@ -196,7 +196,7 @@ def test_a_name_with_a_slash_is_a_file_that_may_move(cmq):
 
 def test_without_a_place_for_the_record_nothing_runs(cmq):
     (cmq.home / "file").touch()
-    assert "--ticket ./" in run(cmq, "", "a", 1, variables={"XDG_STATE_HOME": cmq.home / "file"}).stderr
+    assert "--ticket ./" in run(cmq, "", "a", 2, variables={"XDG_STATE_HOME": cmq.home / "file"}).stderr
     run(cmq, "", "a", 1, ticket="missing/t.db")
     assert ran(cmq) == []
 
