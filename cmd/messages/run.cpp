@@ -119,7 +119,7 @@ struct Run final : Command {
             .option("--parallel", parallel,
                     "number of jobs to run at once (default: the cores that this process may use)",
                     count_within(programs_at_once))
-            .short_name("-j");
+            .short_name("-j", "-P");
         arguments.option("--attempts", attempts,
                          "number of runs after which a job has failed (default: 1)",
                          count_within(broker::job_attempts));
