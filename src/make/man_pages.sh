@@ -79,6 +79,10 @@ prepare() {
             if (rows) print "\n" (total <= 72 ? as_table() : as_list()) "\n"
             rows = 0
         }
+        function has_open_link(line) {
+            gsub(/`[^`]*`/, "", line)
+            return line ~ /\[[^]]*$/
+        }
         function guard(line) {
             if (match(line, /^ *\./)) line = substr(line, 1, RLENGTH - 1) ZERO substr(line, RLENGTH)
             return line
@@ -91,7 +95,7 @@ prepare() {
         /^ *```/ { end_table(); fenced = !fenced; indent = index($0, "`"); print substr($0, indent); next }
         fenced { print guard(substr($0, indent)); next }
         /^<!--.*-->$/ { next }
-        { while (/\[[^]]*$/ && !/^\|/ && (getline more) > 0) $0 = $0 (more == "" ? "\n" : " " more) }
+        { while (has_open_link($0) && !/^\|/ && (getline more) > 0) $0 = $0 (more == "" ? "\n" : " " more) }
         /^\|[-:| ]+$/ && rows == 1 {
             for (at = split($0, rule, / *\| */); at > 1; at--) align[at - 1] = rule[at] ~ /:$/ ? "r" : "l"
             next
