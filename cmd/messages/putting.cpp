@@ -135,10 +135,13 @@ void Putting::describe_input(Arguments& arguments, Words keys) {
     arguments.optional("body", body,
                        "message body; if omitted or -, it is read from standard input; after --, "
                        "it is always literal");
-    arguments.flag("--lines", input.has_lines, "send each line of standard input as a message");
-    arguments.flag("--null", input.has_nuls, "like --lines, but messages end with NUL");
+    arguments.flag("--lines", input.has_lines, "send each line of standard input as a message")
+        .excludes({"--null", "--ndjson"});
+    arguments.flag("--null", input.has_nuls, "like --lines, but messages end with NUL")
+        .excludes({"--ndjson"});
     arguments.option("--file", file, "send the contents of this file as one message")
-        .offers(Offer::file);
+        .offers(Offer::file)
+        .excludes({"body"});
     arguments.flag("--ndjson", input.has_objects, "read one JSON object per line: " + object_);
     arguments.option(
         "--dedup-id", common.dedup_id,
@@ -230,19 +233,13 @@ Status Putting::check(const Context& context) const {
         return fail(Code::invalid,
                     "--csv reads the standard input, and takes no other input option: cmq send " +
                         shell_word(target) + " --csv < FILE");
-    const int sources = int{body.has_value()} + int{file.has_value()} + int{input.has_lines} +
-                        int{input.has_nuls} + int{input.has_objects} + int{input.has_rows};
-    if (input.is_stream() && sources == 2 && (body || file))
+    if (input.is_stream() && (body || file))
         return fail(Code::invalid, std::string(input.has_lines  ? "--lines"
                                                : input.has_nuls ? "--null"
                                                                 : "--ndjson") +
                                        " reads the standard input: cmq " + path + ' ' +
                                        shell_word(target) + " ... < FILE");
-    if (sources > 1)
-        return fail(Code::invalid,
-                    "give only one of BODY, --file, --lines, --null and --ndjson; the last three "
-                    "read the standard input");
-    if (sources == 0 && ::isatty(context.in))
+    if (!input.is_stream() && !body && !file && ::isatty(context.in))
         return fail(Code::invalid,
                     "BODY is missing: give a text, or - to read standard input. See: cmq " + path +
                         " --help");
@@ -251,8 +248,8 @@ Status Putting::check(const Context& context) const {
                     "--dedup-id is for one message; with --ndjson each line has its own");
     if (common.in_transaction && common.delay.count() > 0)
         return fail(Code::invalid, "give --delay or --transaction, not both");
-    if (common.at && (common.in_transaction || common.delay.count() > 0))
-        return fail(Code::invalid, "--at cannot be used with --delay or --transaction");
+    if (common.at && common.delay.count() > 0)
+        return fail(Code::invalid, "--at cannot be used with --delay");
     return {};
 }
 

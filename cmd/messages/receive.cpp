@@ -48,7 +48,7 @@ struct Taking : Command {
     void describe_output(Arguments& arguments) {
         arguments.about(
             "A program given after -- is run for each message in turn, with the body on its "
-            "standard input. A text without any newline gets one, unless --exact or --base64 is "
+            "standard input. Text without a final newline gets one, unless --exact or --base64 is "
             "given. No shell is involved unless you name one.\n\n"
             "The program's environment has CMQ_QUEUE, CMQ_MESSAGE_ID, CMQ_MESSAGE_HANDLE, "
             "CMQ_MESSAGE_ENQUEUED, CMQ_MESSAGE_RECEIVES, CMQ_MESSAGE_GROUP, CMQ_MESSAGE_PRIORITY, "
@@ -60,12 +60,13 @@ struct Taking : Command {
             "--follow, immediately; repeated failures delay redelivery by the queue's "
             "--retry-delay, or by up to its visibility timeout. The exit status is 1 if the "
             "program failed for every message, and 10 if it failed for some.\n\n"
-            "After SIGINT or SIGTERM, cmq lets the running program finish (Ctrl-C on a terminal "
-            "also reaches the program), deletes or releases its message, and exits with 130. A "
-            "run that fails after the signal uses up no attempt. A second signal kills the program "
-            "with its descendants.");
-        arguments.words_behind("program", program,
-                               "program to run for each message, and its arguments");
+            "After SIGINT or SIGTERM, cmq lets the running program finish, deletes or releases "
+            "its message, and exits with 130. A run that fails after the signal uses up no "
+            "attempt. Ctrl-C on a terminal also reaches the program, so its message is released "
+            "even if it exits with 0. A second signal kills the program with its descendants.");
+        arguments
+            .words_behind("program", program, "program to run for each message, and its arguments")
+            .excludes({"--output", "--null"});
         arguments.flag(
             "--arg", rules.body_as_argument,
             "pass the body as the last argument, or in place of each argument that is exactly {}");
@@ -83,11 +84,14 @@ struct Taking : Command {
             "--exact", rules.is_exact,
             "print or pass bodies byte for byte, without adding a newline; with --colsep, "
             "keep the quotes of cells");
-        arguments.flag("--null", has_nuls, "end each body with NUL instead of a newline");
+        arguments.flag("--null", has_nuls, "end each body with NUL instead of a newline")
+            .excludes({"--exact"});
         arguments.flag("--await-reader", awaits_reader,
                        "delete a message only once it was read from the pipe (the default)");
-        arguments.flag("--no-await-reader", ignores_reader,
-                       "delete a message once it is written, even if it is never read");
+        arguments
+            .flag("--no-await-reader", ignores_reader,
+                  "delete a message once it is written, even if it is never read")
+            .excludes({"--await-reader"});
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson, Format::raw},
                          receiving::message_keys());
         arguments.connects_to_namespace();
@@ -98,17 +102,15 @@ struct Taking : Command {
         if (rules.placeholders.is_on) rules.body_as_argument = true;
         rules.placeholders.keeps_quotes =
             rules.is_exact && rules.placeholders.separator && !rules.placeholders.is_csv;
-        CMQ_TRY(check(context));
+        CMQ_TRY(check());
         const auto body_in = !rules.body_as_argument ? BodyIn::input
                              : rules.batch_size > 1U ? BodyIn::batch_arguments
                                                      : BodyIn::arguments;
         if (!rules.lambda) CMQ_TRY(rules.placeholders.check_script(program, body_in));
         auto form = CMQ_TRY(context.form());
         if (rules.is_exact && !has_program()) {
-            if (has_nuls ||
-                (context.has_given(config::setting::output) && form.format != Format::raw))
-                return fail(Code::invalid,
-                            "--exact prints only the bodies: leave out -o and --null");
+            if (context.has_given(config::setting::output) && form.format != Format::raw)
+                return fail(Code::invalid, "--exact prints only the bodies: leave out -o");
             form.format = Format::raw;
         }
         if (has_nuls && (form.format == Format::json || form.format == Format::ndjson))
@@ -151,8 +153,6 @@ struct Taking : Command {
     }
 
 private:
-    std::string event_option() const { return runtime ? "--runtime" : "--lambda-event"; }
-
     /// An empty queue is no news for a worker or a drain, and cron would mail the line.
     bool is_quietly_empty(const Context& context, const Status& consumed) const {
         return !consumed && consumed.error().code == Code::empty && (has_program() || drains) &&
@@ -238,15 +238,8 @@ private:
         return options;
     }
 
-    Status check(const Context& context) const {
-        if (int{drains} + int{follows} + int{count.has_value()} > 1)
-            return fail(Code::invalid, "give only one of --count, --drain and --follow");
-        if (empties && idle)
-            return fail(Code::invalid, "give only one of --until-empty and --until-idle");
+    Status check() const {
         const std::string until = idle ? "--until-idle" : "--until-empty";
-        if ((empties || idle) && (drains || follows || count))
-            return fail(Code::invalid,
-                        until + " decides when to stop; leave out --count, --drain and --follow");
         if ((empties || idle) && keeps)
             return fail(
                 Code::invalid,
@@ -254,48 +247,21 @@ private:
         if (worker_name.size() > broker::consumer_label_bytes_max || !is_utf8(worker_name))
             return fail(Code::invalid, "--name takes up to 128 bytes of UTF-8");
         if (count && *count == 0) return fail(Code::invalid, "--count must be 1 or more");
-        if (drains && wait) return fail(Code::invalid, "--drain does not wait; leave out --wait");
-        if (awaits_reader && ignores_reader)
-            return fail(Code::invalid, "give only one of --await-reader and --no-await-reader");
-        if ((awaits_reader || ignores_reader) && (rules.lambda || !rules.output_to.empty()))
-            return fail(Code::invalid,
-                        "--output-to and functions never wait for a reader; leave out "
-                        "--await-reader and --no-await-reader");
-        if (has_program()) return check_program(context);
-        if (rules.lambda) return fail(Code::invalid, event_option() + " needs a program after --");
+        if (has_program()) return check_program();
         if (rules.batch_size)
             return fail(
                 Code::invalid,
                 "--batch-size needs a program after --; to print several messages, use --count");
         if (parallel > 1) return fail(Code::invalid, "--parallel needs a program after --");
-        if (rules.timeout || rules.dead_letter_exit)
-            return fail(Code::invalid,
-                        "--job-timeout and --dead-letter-exit need a program after --");
-        if (rules.body_as_argument || together || !rules.log.empty() || !rules.output_to.empty())
-            return fail(Code::invalid,
-                        "--arg, --keep-together, --log and --output-to need a program after --");
+        if (rules.body_as_argument) return fail(Code::invalid, "--arg needs a program after --");
         return {};
     }
 
-    Status check_program(const Context& context) const {
-        if (keeps || has_nuls || context.has_given(config::setting::output))
-            return fail(Code::invalid, "-o, --null and --no-ack cannot be used with a program");
-        if (rules.lambda && is_base64)
-            return fail(Code::invalid,
-                        event_option() + " passes bodies as they are: leave out --base64");
-        if (rules.lambda && (rules.body_as_argument || !rules.output_to.empty()))
-            return fail(
-                Code::invalid,
-                event_option() + " works on batches: leave out --replace, --arg and --output-to");
-        if (rules.batch_size && (rules.placeholders.is_on || !rules.output_to.empty()))
-            return fail(Code::invalid,
-                        "--replace and --output-to work on one message: leave out --batch-size");
+    Status check_program() const {
         if (rules.batch_size && std::ranges::any_of(program, names_message_variable))
             return fail(Code::invalid,
                         "a batch has only CMQ_QUEUE and the CMQ_MESSAGE_ID of its first message: "
                         "take the other variables out of the command, or leave out --batch-size");
-        if (rules.is_exact && rules.has_batches())
-            return fail(Code::invalid, "batches and events have their own form: leave out --exact");
         const bool is_for_newlines = rules.is_exact && !rules.placeholders.keeps_quotes;
         if (is_for_newlines && rules.body_as_argument && rules.output_to.empty())
             return fail(Code::invalid, "an argument never gets a newline: leave out --exact");
@@ -336,11 +302,19 @@ struct Receive final : Taking {
             "API of AWS Lambda, or CMQ events from the runtime API of Tencent's SCF, on a loopback "
             "port. It is restarted after an exit or a timeout. If it fails before it fetches its "
             "first event, cmq releases the batch and exits with 1.");
+        Words unfit{"--arg",       "--replace",      "--base64",         "--exact",
+                    "--output-to", "--await-reader", "--no-await-reader"};
         arguments
             .option("--runtime", runtime, "run the program as a function, with this runtime API")
-            .one_of({"lambda", "scf"});
-        arguments.flag("--lambda-event", is_lambda,
-                       "give the program a batch as the SQS event of AWS Lambda");
+            .one_of({"lambda", "scf"})
+            .goes_with("program")
+            .excludes(unfit);
+        unfit.emplace_back("--runtime");
+        arguments
+            .flag("--lambda-event", is_lambda,
+                  "give the program a batch as the SQS event of AWS Lambda")
+            .goes_with("program")
+            .excludes(unfit);
         arguments.flag(
             "--sns-event", is_sns,
             "give a Lambda function an SNS event, with one message, instead of an SQS event");
@@ -360,10 +334,12 @@ struct Receive final : Taking {
             "argument. In a larger batch, --dead-letter-exit is an ordinary failure. Without "
             "--count, --drain, --follow or --until-empty, one batch is processed. A function's "
             "event has up to 10 messages; the default is 10, or 1 for scf.");
-        arguments.option("--batch-size", batch_size,
-                         "maximum bodies for one run, as lines or with --arg as arguments "
-                         "(default: 10, but only for Lambda; otherwise 1)",
-                         count_within(plain_batch));
+        arguments
+            .option("--batch-size", batch_size,
+                    "maximum bodies for one run, as lines or with --arg as arguments "
+                    "(default: 10, but only for Lambda; otherwise 1)",
+                    count_within(plain_batch))
+            .excludes({"--replace", "--exact", "--output-to"});
     }
 
     void describe_job_output(Arguments& arguments) {
@@ -379,13 +355,17 @@ struct Receive final : Taking {
             .option("--keep-together", together,
                     "print whole lines, or each job's whole output at its end (default: lines with "
                     "--parallel above 1, else none)")
-            .one_of({"lines", "jobs", "none"});
+            .one_of({"lines", "jobs", "none"})
+            .goes_with("program");
         arguments.option("--log", rules.log, "append a JSON line for each run to this file")
             .placeholder("FILE")
-            .offers(Offer::file);
+            .offers(Offer::file)
+            .goes_with("program");
         arguments.option("--output-to", rules.output_to, "send each job's output to this queue")
             .placeholder("QUEUE")
             .offers(Offer::queue)
+            .goes_with("program")
+            .excludes({"--await-reader", "--no-await-reader"})
             .never_empty();
         arguments
             .flag("--lines", rules.sends_lines,
@@ -470,30 +450,40 @@ struct Receive final : Taking {
                     "label for this worker in cmq queue consumers, up to 128 bytes")
             .placeholder("NAME")
             .never_empty();
-        arguments.flag("--drain", drains, "receive the messages that are ready at the start");
-        arguments.flag("--follow", follows, "keep receiving until interrupted");
-        arguments.flag("--until-empty", empties,
-                       "keep receiving until nothing is ready, in flight or waiting for a retry");
-        arguments.option(
-            "--until-idle", idle,
-            "like --until-empty, but exit only once the queue has been empty for this long");
+        arguments.flag("--drain", drains, "receive the messages that are ready at the start")
+            .excludes({"--count", "--wait"});
+        arguments.flag("--follow", follows, "keep receiving until interrupted")
+            .excludes({"--count", "--drain"});
+        arguments
+            .flag("--until-empty", empties,
+                  "keep receiving until nothing is ready, in flight or waiting for a retry")
+            .excludes({"--count", "--drain", "--follow"});
+        arguments
+            .option("--until-idle", idle,
+                    "like --until-empty, but exit only once the queue has been empty for this long")
+            .excludes({"--count", "--drain", "--follow", "--until-empty"});
         describe_output(arguments);
-        arguments.option(
-            "--job-timeout", rules.timeout,
-            "stop a program and its children after this long, and count the run as a failure");
+        arguments
+            .option(
+                "--job-timeout", rules.timeout,
+                "stop a program and its children after this long, and count the run as a failure")
+            .goes_with("program");
         arguments
             .option("--dead-letter-exit", rules.dead_letter_exit,
                     "exit status that makes a dead letter, or fails a job with a result, at once",
                     count_within(failing_exit_statuses))
-            .placeholder("STATUS");
+            .placeholder("STATUS")
+            .goes_with("program");
         arguments.option("--parallel", parallel,
                          "number of programs to run at once (one per group in a FIFO queue)",
                          count_within(programs_at_once));
         describe_batches(arguments);
         describe_job_output(arguments);
         describe_lambda(arguments);
-        arguments.flag("--no-ack", keeps,
-                       "do not delete messages; they are redelivered after the visibility timeout");
+        arguments
+            .flag("--no-ack", keeps,
+                  "do not delete messages; they are redelivered after the visibility timeout")
+            .excludes({"program"});
         arguments.option("--visibility-timeout", hides_for,
                          "override the queue's visibility timeout",
                          seconds_within(broker::visibility_timeout));
@@ -515,8 +505,6 @@ struct Receive final : Taking {
         } else if (batch_size > lambda_batch.most) {
             return fail(Code::invalid, "--batch-size takes 1 to 10 for a function");
         }
-        if (is_lambda && runtime)
-            return fail(Code::invalid, "give only one of --lambda-event and --runtime");
         if ((is_sns || has_timing) && !is_lambda && runtime != "lambda")
             return fail(
                 Code::invalid,

@@ -62,16 +62,24 @@ struct Results final : Command {
                        "first requeue the jobs that did not succeed, and remove their dead "
                        "letters; needs a named ticket");
         arguments.flag("--detach", options.is_detached, "do not wait for the results")
-            .goes_with("--retry");
-        arguments.flag("--cancel", cancels,
-                       "cancel the waiting jobs; running jobs get no further attempt");
-        arguments.flag("--delete", deletes, "delete the ticket with its jobs and results");
+            .goes_with("--retry")
+            .excludes({"--failed"});
+        Words others{"--retry",     "--failed",       "--halt",
+                     "--unordered", "--await-reader", "--no-await-reader"};
+        arguments
+            .flag("--cancel", cancels,
+                  "cancel the waiting jobs; running jobs get no further attempt")
+            .excludes(others);
+        others.emplace_back("--cancel");
+        arguments.flag("--delete", deletes, "delete the ticket with its jobs and results")
+            .excludes(others);
         arguments
             .option("--older-than", older_than,
                     "instead of TICKET: all tickets whose jobs have ended, and that have not "
                     "changed for this long",
                     seconds_within({0, broker::finite_retention_max, 0}))
-            .goes_with("--delete");
+            .goes_with("--delete")
+            .excludes({"ticket"});
         options.describe(arguments);
         auto keys = result_keys();
         for (const auto& column : ticket_columns()) keys.push_back(column.key);
@@ -91,13 +99,9 @@ struct Results final : Command {
     Status check() const {
         const bool prints = retries || options.halt || options.is_unordered ||
                             options.awaits_reader || options.ignores_reader || options.only_failed;
-        if (ticket && older_than) return fail(Code::invalid, "give either TICKET or --older-than");
         if (!ticket && !older_than && (prints || cancels || deletes))
             return fail(Code::invalid,
                         "TICKET is missing; to list them: cmq results " + shell_word(queue));
-        if (int{prints} + int{cancels} + int{deletes} > 1)
-            return fail(Code::invalid,
-                        "give only one of --cancel, --delete, and the options that print results");
         if (!ticket || broker::is_ticket_name(*ticket)) return {};
         if (!broker::is_ticket(*ticket))
             return fail(Code::invalid,
@@ -129,7 +133,7 @@ struct Results final : Command {
         const Interrupt interrupt([&client] { client.cancel(); });
         ResultCollector results(context, std::move(form), client, interrupt, queue, *ticket,
                                 options);
-        return retries ? results.retry() : results.finish();
+        return announce_verdict(context, retries ? results.retry() : results.finish());
     }
 
     /// Checks that the queue exists, and passes --halt on unless the retry does that.

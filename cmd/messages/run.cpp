@@ -66,14 +66,17 @@ struct Run final : Command {
 
     void describe_lines(Arguments& arguments) {
         arguments.flag("--null", input.has_nuls, "jobs end with NUL instead of a newline")
-            .short_name("-0");
+            .short_name("-0")
+            .excludes({"--ndjson"});
         arguments.flag("--ndjson", input.has_objects,
                        "read one JSON object per line, with a body and attributes");
         arguments.flag("--exact", input.is_exact,
                        "take lines byte for byte, even if they are not UTF-8; with --colsep, "
                        "keep the quotes of cells");
-        arguments.flag("--csv", input.has_rows,
-                       "read a table of up to 16 MiB, whose columns fill {1}, {2}, ...");
+        arguments
+            .flag("--csv", input.has_rows,
+                  "read a table of up to 16 MiB, whose columns fill {1}, {2}, ...")
+            .excludes({"--null", "--ndjson", "--exact"});
         arguments
             .flag("--skip-header", input.csv.skips_header, "with --csv, leave out the first row")
             .goes_with("--csv");
@@ -101,7 +104,8 @@ struct Run final : Command {
                   "like --resume, but also run the failed lines again; the command may change")
             .goes_with("--ticket");
         arguments.flag("--rerun", reruns, "start afresh, and discard the earlier results")
-            .goes_with("--ticket");
+            .goes_with("--ticket")
+            .excludes({"--resume", "--retry"});
         arguments.heading("Named batches", {"--ticket", "--resume", "--retry", "--rerun"});
     }
 
@@ -114,6 +118,7 @@ struct Run final : Command {
                     "run this script with /bin/sh in place of a program; write placeholders "
                     "without quotes, since their values are passed as data")
             .placeholder("SCRIPT")
+            .excludes({"program"})
             .never_empty();
         arguments
             .option("--parallel", parallel,
@@ -164,21 +169,14 @@ private:
     bool names_file() const { return ticket.find('/') != ticket.npos; }
 
     Status check_options() const {
-        if (program.empty() == !script)
-            return fail(Code::invalid, script ? "give either --shell or a program, not both"
-                                              : "which program? cmq run -- PROGRAM");
-        if (int{input.has_nuls} + int{input.has_objects} + int{input.has_rows} > 1 ||
-            (input.has_rows && input.is_exact))
-            return fail(Code::invalid,
-                        "give only one of --null, --ndjson and --csv, and no --exact with --csv");
+        if (program.empty() && !script)
+            return fail(Code::invalid, "which program? cmq run -- PROGRAM");
         if (!ticket.empty() && !names_file() &&
             (ticket.find('.') != ticket.npos || !broker::is_ticket_name(ticket)))
             return fail(Code::invalid,
                         "--ticket: a name has up to 64 letters, digits, '_' and '-', begins with a "
                         "letter or digit, and is not 32 hexadecimal digits; for a file, write ./" +
                             ticket);
-        if (reruns && (retries || resumes))
-            return fail(Code::invalid, "--rerun goes with neither --resume nor --retry");
         if (rules.timeout == std::chrono::milliseconds{0})
             return fail(Code::invalid,
                         "--job-timeout must be more than 0; for no limit, leave it out");
@@ -302,7 +300,7 @@ private:
         CMQ_TRY(board.status());
         CMQ_TRY(ended);
         const auto& counts = printer.counts();
-        return batch_verdict(counts.good, counts.good + counts.bad, {});
+        return announce_verdict(context, batch_verdict(counts.good, counts.good + counts.bad, {}));
     }
 
     /// If the system refuses a thread, the slots that have one end after their jobs.

@@ -8,6 +8,7 @@
 #include "api/errors.h"
 #include "api/format_version.h"
 #include "api/limits.h"
+#include "api/trace_context.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "cli/errors.h"
@@ -17,6 +18,7 @@
 #include "cmd/messages/putting.h"
 #include "config/times.h"
 #include "flow/inspect/observing.h"
+#include "flow/send/batch_sender.h"
 #include "flow/send/ndjson.h"
 
 namespace cmq::cmd {
@@ -50,9 +52,11 @@ private:
                      const Interrupt& interrupt);
     /// Returns what the ticket has from earlier commands, unless that is to be replaced.
     Result<broker::TicketCounts> prepare_ticket(Context& context, client::Client& client);
-    Status send_named(Context& context, client::Client& client, ResultCollector& results);
+    Status send_named(Context& context, client::Client& client, const Interrupt& interrupt,
+                      ResultCollector& results);
     Status read_jobs(Context& context, ResultCollector& results, BatchSender& sender);
-    Status add_job(BatchSender& sender, OutgoingMessage job);
+    Status add_job(const Context& context, BatchSender& sender, OutgoingMessage job);
+    bool has_own_attributes(const OutgoingMessage& job) const;
 
     std::optional<JobMatcher> matcher_;  // with --resume, it sees each line
 };
@@ -87,7 +91,8 @@ void Send::describe_ticket(Arguments& arguments) {
             "name the batch, and keep its inputs and results; until it has ended, repeating the "
             "command sends only the missing jobs; see cmq-jobs(7)")
         .placeholder("NAME")
-        .never_empty();
+        .never_empty()
+        .excludes({"--dedup-id"});
     arguments
         .flag("--resume", resumes,
               "send only the lines that the batch lacks, matched by content, and print the results "
@@ -97,7 +102,8 @@ void Send::describe_ticket(Arguments& arguments) {
         .flag("--rerun", reruns,
               "start the batch afresh if its input and all its jobs have ended, even if nobody "
               "has read the results; otherwise continue it")
-        .goes_with("--ticket");
+        .goes_with("--ticket")
+        .excludes({"--resume"});
     arguments
         .flag("--detach", result_options.is_detached,
               "only send the jobs; cmq results prints their results")
@@ -115,11 +121,14 @@ void Send::describe(Arguments& arguments) {
         .option("--at", at,
                 "deliver at this time, up to a year ahead: local ('tomorrow 09:00'), RFC 3339 "
                 "(2030-01-31T09:00:00+01:00) or Unix seconds; a time in the past means at once")
-        .placeholder("TIME");
-    arguments.flag(
-        "--transaction", common.in_transaction,
-        "hide the message from consumers until `cmq transaction commit`; it may stay pending for "
-        "the queue's retention, and at least 15 days; cannot be used with --delay or a FIFO queue");
+        .placeholder("TIME")
+        .excludes({"--transaction"});
+    arguments
+        .flag("--transaction", common.in_transaction,
+              "hide the message from consumers until `cmq transaction commit`; it may stay pending "
+              "for the queue's retention, and at least 15 days; cannot be used with --delay or a "
+              "FIFO queue")
+        .excludes({"--results", "--ticket", "--halt", "--attempts"});
     arguments.flag("--results", wants_results,
                    "wait until workers have processed the messages, and print their outputs in "
                    "the order of the input, instead of ids; the queue needs --results on; "
@@ -132,10 +141,12 @@ void Send::describe(Arguments& arguments) {
                      "how many times a job may be redelivered without using an attempt when no "
                      "worker reports a run, for example because a worker or broker dies",
                      count_within(broker::job_redeliveries));
-    arguments.flag(
-        "--supersede", supersedes,
-        "then cancel the older messages of this --group that nobody has received; needs a "
-        "FIFO queue");
+    arguments
+        .flag("--supersede", supersedes,
+              "then cancel the older messages of this --group that nobody has received; needs a "
+              "FIFO queue")
+        .excludes({"--lines", "--null", "--ndjson", "--csv", "--dedup-id", "--results", "--ticket",
+                   "--halt", "--attempts"});
     result_options.describe(arguments);
     arguments.heading("Delivery time", {"--delay", "--at", "--transaction", "--supersede"});
     arguments.heading("Jobs and results", {"--results", "--attempts", "--redeliveries", "--halt",
@@ -221,10 +232,6 @@ Status Send::deliver(Context& context, Form form) {
 /// Turns on --results for the options that imply it, and refuses those that lack it.
 Status Send::imply_results() {
     if (!common.ticket.empty() || result_options.halt || common.attempts) wants_results = true;
-    if (wants_results && common.in_transaction)
-        return fail(
-            Code::invalid,
-            "--transaction cannot be used with --results, or with an option that implies it");
     if (wants_results) return {};
     if (common.redeliveries) return fail(Code::invalid, "--redeliveries goes with --results");
     if (result_options.is_unordered) return fail(Code::invalid, "--unordered goes with --results");
@@ -241,19 +248,14 @@ Status Send::check_ticket() const {
         return fail(Code::invalid,
                     "--ticket: a name has up to 64 letters, digits, '_', '.' and '-', begins "
                     "with a letter or digit, and is not 32 hexadecimal digits");
-    if (!common.dedup_id.empty())
-        return fail(Code::invalid, "give --ticket or --dedup-id, not both");
-    if (resumes && reruns) return fail(Code::invalid, "give only one of --resume and --rerun");
     return {};
 }
 
 /// Stores first, and cancels only lower ids. So the newest of two racing senders survives, and a
 /// crash costs an extra run, never the last one.
 Status Send::supersede(Context& context, Form form) {
-    if (input.is_stream() || wants_results || common.group.empty() || !common.dedup_id.empty())
-        return fail(Code::invalid,
-                    "--supersede takes one message and a --group that is not empty, but no "
-                    "--results and no --dedup-id");
+    if (common.group.empty())
+        return fail(Code::invalid, "--supersede needs a --group that is not empty");
     auto client = CMQ_TRY(connect(context));
     const auto queue =
         CMQ_TRY(explain(client, "send to", target, client.queue(target), Advice::create));
@@ -308,14 +310,20 @@ Result<broker::TicketCounts> Send::prepare_ticket(Context& context, client::Clie
     return *old;
 }
 
-Status Send::send_named(Context& context, client::Client& client, ResultCollector& results) {
+Status Send::send_named(Context& context, client::Client& client, const Interrupt& interrupt,
+                        ResultCollector& results) {
     common.halt = result_options.halt.value_or(0);
     const auto earlier = CMQ_TRY(prepare_ticket(context, client));
     if (resumes) results.follow(*matcher_);
     pace(context, client);  // for its warnings
     say_reading(context);
     using enum BatchSender::Start;
-    BatchSender sender(results, reruns && earlier.jobs == 0 ? afresh : resume, earlier.jobs);
+    BatchSender sender(client, interrupt, results,
+                       {.queue = target,
+                        .ticket = common.ticket,
+                        .start = reruns && earlier.jobs == 0 ? afresh : resume,
+                        .earlier = earlier.jobs,
+                        .after = matcher_ ? matcher_->stored_jobs() : 0});
     const auto read = read_jobs(context, results, sender);
     if (read && resumes && earlier.jobs > 0)
         context.err << "cmq: ticket " << in_quotes(earlier.name) << ": " << matcher_->summary()
@@ -327,10 +335,10 @@ Status Send::send_named(Context& context, client::Client& client, ResultCollecto
                     : ". To run the lines that it lacks, add --resume. To replace it with this "
                       "input, first: " +
                           results_command(context, target, common.ticket) + " --delete";
-    else if (ended && !resumes && earlier.jobs > 0 && earlier.finished == earlier.jobs &&
-             sender.sent() == earlier.jobs)
+    else if (ended && ended->is_good() && !resumes && earlier.jobs > 0 &&
+             earlier.finished == earlier.jobs && sender.sent() == earlier.jobs)
         return refuse_old_results(earlier, "had all these jobs");
-    return ended;
+    return announce_verdict(context, ended);
 }
 
 /// If sending fails half-way, it still waits for the jobs that were sent.
@@ -340,7 +348,7 @@ Status Send::send_jobs(Context& context, Form form, client::Client& client,
     const bool is_json = form.format == Format::json;
     ResultCollector results(context, std::move(form), client, interrupt, target, common.ticket,
                             result_options);
-    if (!broker::is_ticket(common.ticket)) return send_named(context, client, results);
+    if (!broker::is_ticket(common.ticket)) return send_named(context, client, interrupt, results);
     common.halt = result_options.halt;
     auto outbox =
         open_outbox(context, client, [&results](auto, auto ids) { results.note_sent(ids); });
@@ -360,13 +368,30 @@ Status Send::send_jobs(Context& context, Form form, client::Client& client,
     if (!sent && !results.has_failed())
         context.err << "cmq: " << printable(with_retry_limit(context, sent.error()).message)
                     << '\n';
-    auto finished = results.finish();
+    auto verdict = results.finish();
     if (context.status == exit_code::interrupted) return {};
-    if (finished && !sent) context.status = exit_code::partial;
-    return finished;
+    if (verdict && verdict->is_good() && !sent) verdict->status = exit_code::partial;
+    return announce_verdict(context, verdict);
 }
 
-Status Send::add_job(BatchSender& sender, OutgoingMessage job) {
+/// Returns whether the line of `job` adds an attribute to those of the command, or changes one.
+/// The trace context differs from run to run, and does not define a job.
+bool Send::has_own_attributes(const OutgoingMessage& job) const {
+    return std::ranges::any_of(job.options.attributes, [this](const auto& attribute) {
+        return attribute.first != broker::trace_parent_name &&
+               attribute.first != broker::trace_state_name &&
+               std::ranges::count(common.attributes, attribute) == 0;
+    });
+}
+
+Status Send::add_job(const Context& context, BatchSender& sender, OutgoingMessage job) {
+    if (matcher_ && has_own_attributes(job) && matcher_->has_job_for(job.body))
+        return fail(Code::exists,
+                    "line " + std::to_string(job.line) +
+                        " has attributes, and the body of a job in the ticket. --resume compares "
+                        "only bodies, so that job's result may be for other attributes. Put what "
+                        "differs into the body, or print the stored results: " +
+                        results_command(context, target, common.ticket));
     if (!matcher_ || !matcher_->match(job.body, job.line)) return sender.add(std::move(job));
     sender.skip();
     return {};
@@ -375,7 +400,7 @@ Status Send::add_job(BatchSender& sender, OutgoingMessage job) {
 Status Send::read_jobs(Context& context, ResultCollector& results, BatchSender& sender) {
     if (!input.is_stream()) {
         auto job = CMQ_TRY(read_single(context));
-        return add_job(sender, std::move(job));
+        return add_job(context, sender, std::move(job));
     }
     auto records = CMQ_TRY(open_records(context));
     for (std::uint64_t number = 1;; ++number) {
@@ -387,7 +412,7 @@ Status Send::read_jobs(Context& context, ResultCollector& results, BatchSender& 
             return fail_in(input.has_nuls ? "job " + std::to_string(number)
                                           : "line " + std::to_string(records.line()),
                            filled.error());
-        CMQ_TRY(add_job(sender, std::move(job)));
+        CMQ_TRY(add_job(context, sender, std::move(job)));
         if (!records.has_more_now()) CMQ_TRY(sender.flush());
         if (!records.is_ended())
             CMQ_TRY(results.collect([&] { return records.has_more_now() || records.is_ended(); }));

@@ -23,6 +23,10 @@ struct Slot {
     Argument* argument;
     Words values{};  // a flag adds an empty one
     bool is_typed = false;
+
+    bool is_used() const {
+        return is_typed && (argument->kind != Argument::Kind::option || !values.back().empty());
+    }
 };
 
 /// Apart from -0, no option begins with a digit, so -5 is a number.
@@ -115,6 +119,7 @@ private:
     Status take_value(const std::string& word);
     std::string hint_at_extra_word();
     Slot* find_option(const std::string& name);
+    const Slot& declared(const std::string& name) const;
     Slot* next_positional();
     Slot* slot_behind();
     Error wrong_option(const std::string& word);
@@ -202,13 +207,29 @@ Slot* Sorting::slot_behind() {
     return behind;
 }
 
-/// Refuses an option that has no effect without its partner. Variables may be for other commands.
+const Slot& Sorting::declared(const std::string& name) const {
+    const auto found =
+        std::ranges::find_if(slots_, [&](const Slot& slot) { return slot.argument->name == name; });
+    CMQ_CHECK(found != slots_.end());
+    return *found;
+}
+
+/// Refuses an option beside one that it excludes, or without its partner. Variables may be for
+/// other commands.
 Status Sorting::check_partners() {
+    for (const auto& slot : slots_)
+        for (const auto& name : slot.argument->excluded)
+            if (const auto& other = declared(name); slot.is_used() && other.is_used())
+                return fail(Code::invalid, shown(*slot.argument) + " cannot be used with " +
+                                               shown(*other.argument));
     for (const auto& slot : slots_) {
         const auto& argument = *slot.argument;
         if (!slot.is_typed || argument.partner.empty()) continue;
-        if (find_option(argument.partner)->values.empty())
-            return fail(Code::invalid, argument.name + " goes with " + argument.partner);
+        if (const auto& partner = declared(argument.partner); partner.values.empty())
+            return fail(Code::invalid,
+                        argument.name + (partner.argument->is_behind
+                                             ? " needs a " + argument.partner + " after --"
+                                             : " goes with " + argument.partner));
     }
     return {};
 }
@@ -279,6 +300,11 @@ Argument& Argument::from_environment() {
 
 Argument& Argument::goes_with(std::string option) {
     partner = std::move(option);
+    return *this;
+}
+
+Argument& Argument::excludes(Words others) {
+    excluded = std::move(others);
     return *this;
 }
 

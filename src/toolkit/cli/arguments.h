@@ -212,11 +212,16 @@ struct Argument {
     /// commas between the values of a repeatable option.
     std::string variable;
     std::string partner;  // another option, without which this one has no effect
+    Words excluded;       // arguments that cannot be used with this one
     std::function<Status(const std::string&)> assign;
 
     Argument& from_environment();  // CMQ_ and the option's name
     /// On a command line it is an error without that option, or the variable of that option.
+    /// `option` may also name the words behind `--`.
     Argument& goes_with(std::string option);
+    /// On a command line it is an error beside any of these options or positional arguments. One
+    /// of the two declares that. An option with an empty value counts as absent.
+    Argument& excludes(Words others);
     /// Refuses an empty value, as an unset shell variable leaves it, where that would count as
     /// absent and so widen or redirect the command.
     Argument& never_empty();

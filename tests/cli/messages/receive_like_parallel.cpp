@@ -170,7 +170,7 @@ TEST_SUITE("cli") {
             {"--colsep , -- echo {.}", "{1.}"},
             {"--colsep '|' -- echo", "empty string"},
             {"--colsep '(' -- echo", "regular expression"},
-            {"--lambda-event -- echo", "leave out --replace"},
+            {"--lambda-event -- echo", "with --replace"},
             {"", "needs a program"}};
         worker.send("true\n");
         for (const auto& one : refused) {

@@ -537,7 +537,7 @@ TEST_SUITE("cli") {
         failing({"send", "unfit", "x", "--results", "-o", "template={line}"}, 2, "named ticket");
         failing({"results", "unfit", ""}, 2, "TICKET");
         failing({"results", "unfit", "--delete"}, 2, "TICKET");
-        failing({"results", "unfit", "t", "--retry", "--delete"}, 2, "only one");
+        failing({"results", "unfit", "t", "--retry", "--delete"}, 2, "with --retry");
         failing({"results", "unfit", "-o", "template={job}"}, 2, "{job}");
         failing({"send", "-0", "unfit"}, 2, "--null");
         failing({"send", "unfit", "-0", "--lines"}, 2, "--null");

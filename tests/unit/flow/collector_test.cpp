@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "flow/send/batch_sender.h"
 #include "flow/send/results.h"
 #include "tests/simulation/settings.h"
 #include "tests/unit/flow/simulated_broker.h"
@@ -16,6 +17,8 @@ namespace cmq::flow_test {
 namespace {
 
 using namespace std::chrono_literals;
+
+using BatchEnd = Result<cmd::BatchVerdict>;
 
 constexpr auto unnamed_ticket = "0123456789abcdef0123456789abcdef";
 
@@ -49,12 +52,12 @@ struct Collecting {
     explicit Collecting(JobQueue& of, cmd::ResultOptions its = {}) : queue(of), options(its) {}
 
     /// Does what `cmq send --results --attempts 1` does.
-    Status send(std::uint32_t jobs) {
+    BatchEnd send(std::uint32_t jobs) {
         if (queue.ticket == unnamed_ticket) {
             send_unnamed(jobs);
             return results.finish();
         }
-        cmd::BatchSender batch(results);
+        cmd::BatchSender batch(client, stop, results, {"q", queue.ticket});
         Status read;
         for (const auto& body : numbered_bodies(jobs)) {
             if (read) read = batch.add({body, each});
@@ -93,9 +96,11 @@ Bodies jobs_from(int first, int last) {
     return jobs;
 }
 
-bool is_partial(const Status& ended, const std::string& part) {
-    return !ended && ended.error().code == Code::partial &&
-           ended.error().message.find(part) != std::string::npos;
+bool has_ended_well(const BatchEnd& ended) { return ended && ended->is_good(); }
+
+bool is_partial(const BatchEnd& ended, const std::string& part) {
+    return ended && ended->status == cmd::exit_code::partial &&
+           ended->complaint.find(part) != std::string::npos;
 }
 
 /// Returns whether the sender has missed results.
@@ -115,9 +120,9 @@ bool collect_beside_reader(std::uint64_t seed) {
     second.reset();
     time.pass(3s);
     const auto& lines = sender.output.lines;
-    INFO(sender.errors.str(), ended ? "" : ended.error().message);
+    INFO(sender.errors.str(), ended ? ended->complaint : ended.error().message);
     const bool is_whole = lines == jobs_from(1, 15);
-    CHECK(ended.has_value() == is_whole);
+    CHECK(has_ended_well(ended) == is_whole);
     if (queue.ticket == "t") CHECK(is_whole);
     if (!is_whole)
         CHECK(is_partial(ended, ' ' + std::to_string(15 - lines.size()) + " of 15 results"));
@@ -148,8 +153,8 @@ TEST_SUITE("unit/flow") {
             sender.output.pipe_to_reader(5s);
             sender.send_unnamed(3);
             CHECK(sender.results.collect([] { return false; }).has_value());
-            CHECK(reader.results.finish().has_value());
-            CHECK(sender.send(2).has_value());
+            CHECK(has_ended_well(reader.results.finish()));
+            CHECK(has_ended_well(sender.send(2)));
             CHECK(sender.output.lines == Bodies{"1", "2", "3", "1", "2"});
         }
     }
@@ -160,7 +165,7 @@ TEST_SUITE("unit/flow") {
         queue.time.after(4s, [&] { CHECK_FALSE(sender.said("waiting")); });
         queue.time.after(7s, [&] { queue.work(1s); });
         queue.time.after(9s, [&] { queue.broker.fail_over(15s); });
-        CHECK(sender.send(5).has_value());
+        CHECK(has_ended_well(sender.send(5)));
         CHECK(sender.said("no worker is receiving"));
         CHECK(sender.output.lines == jobs_from(1, 5));
     }
@@ -171,14 +176,14 @@ TEST_SUITE("unit/flow") {
         queue.work(10ms);
         sender.output.pipe_to_reader(1s, 2);
         CHECK_FALSE(sender.send(5).has_value());
-        CHECK(next.results.finish().has_value());
+        CHECK(has_ended_well(next.results.finish()));
         CHECK(next.output.lines == jobs_from(3, 5));
     }
 
     TEST_CASE("a halted batch is printed whole by a repeated sender, which counts only failures") {
         JobQueue queue("t");
         Collecting first(queue, {.halt = 1, .is_detached = true}), again(queue, {.halt = 1});
-        CHECK(first.send(40).has_value());
+        CHECK(has_ended_well(first.send(40)));
         queue.work(10ms, 2);
         queue.time.pass(1s);
         CHECK(is_partial(again.send(40), "39 of 40 jobs did not succeed; cancelled 38 jobs"));
@@ -191,11 +196,11 @@ TEST_SUITE("unit/flow") {
         JobQueue queue("t");
         Collecting sender(queue, {.halt = 1});
         queue.work(10ms, 1);
-        cmd::BatchSender batch(sender.results);
+        cmd::BatchSender batch(sender.client, sender.stop, sender.results, {"q", "t"});
         for (const auto& body : numbered_bodies(2))
             CHECK(batch.add({body, sender.each}).has_value());
         CHECK(batch.flush().has_value());
-        CHECK_FALSE(batch.finish(sender.results.collect([] { return false; })).has_value());
+        CHECK_FALSE(has_ended_well(batch.finish(sender.results.collect([] { return false; }))));
         CHECK(sender.said("--halt 1 --retry; then repeat the send\n"));
     }
 
@@ -204,10 +209,9 @@ TEST_SUITE("unit/flow") {
         Collecting interrupted(queue), reader(queue), retrying(queue);
         queue.work(1s, 1);
         interrupted.stop.raise_after(2s);
-        CHECK(interrupted.send(5).has_value());
-        CHECK(interrupted.context.status == 130);
+        CHECK(interrupted.send(5).value().status == 130);
         CHECK(is_partial(reader.results.finish(), "1 of 5 jobs"));
-        CHECK(retrying.results.retry().has_value());
+        CHECK(has_ended_well(retrying.results.retry()));
         CHECK_FALSE(reader.counts().is_printed);
         CHECK(reader.counts().is_read != true);
         CHECK(queue.runs == 6);

@@ -46,7 +46,14 @@ std::string page_name(const std::string& path) {
 
 std::string tagged(const ArgumentList& arguments) {
     std::string text;
-    for (const auto* one : arguments) text += tagged(label_of(*one), explanation_of(*one));
+    for (const auto* one : arguments) {
+        auto argument = *one;
+        for (auto& name : argument.excluded)
+            if (!name.starts_with('-')) name = upper(name);
+        if (!argument.excluded.empty())
+            argument.help += "; not with " + joined(argument.excluded, ", ");
+        text += tagged(label_of(argument), explanation_of(argument));
+    }
     return text;
 }
 

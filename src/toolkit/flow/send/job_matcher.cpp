@@ -45,9 +45,15 @@ const JobMatcher::Job* JobMatcher::take(std::uint64_t digest) {
     if (job == equal.end()) return nullptr;
     job->is_matched = true;
     ++matched_;
-    if (job->state == State::succeeded || job->state == State::failed) ++matched_and_ended_;
+    if (job->state == State::succeeded) ++matched_succeeded_;
+    if (job->state == State::failed) ++matched_failed_;
     --unmatched_.at(static_cast<std::size_t>(job->state));
     return &*job;
+}
+
+bool JobMatcher::has_job_for(std::string_view body) const {
+    const auto equal = std::ranges::equal_range(jobs_, xxh3(body), {}, &Job::digest);
+    return !equal.empty() && !equal.back().is_matched;
 }
 
 bool JobMatcher::match(std::string_view body, std::uint64_t line) {
@@ -71,8 +77,12 @@ std::vector<std::uint64_t> JobMatcher::list_unmatched(State state) const {
 }
 
 std::string JobMatcher::summary(std::uint64_t lines) const {
-    auto text =
-        std::to_string(matched_and_ended_) + " of " + counted(lines, "line") + " had run earlier";
+    auto text = std::to_string(matched_succeeded_) + " of " + counted(lines, "line");
+    // The state `failed` includes the jobs that a halt has cancelled, which never ran.
+    text += matched_failed_ == 0
+                ? " had run earlier"
+                : " had succeeded earlier, and " + std::to_string(matched_failed_) +
+                      " had failed or been cancelled";
     if (count_unmatched() == 0) return text;
     const auto unfinished = count_unmatched(State::waiting) + count_unmatched(State::begun);
     return text + "; it has " + counted(count_unmatched(), "other job") + ", of which " +
@@ -88,9 +98,10 @@ Result<client::ResultPage> JobMatcher::read(client::Ticket& ticket,
         if (position <= sent) position_of.emplace(lines_.at(position - 1).job, position);
     std::vector<std::uint64_t> jobs;
     for (const auto& [job, position] : position_of) jobs.push_back(job);
-    // No ticket has job 0, so that brings only the counts.
+    // An empty list would bring all results. Job 0 brings the counts, and the running jobs.
     auto page = CMQ_TRY(ticket.results_of(jobs.empty() ? std::vector<std::uint64_t>{0} : jobs));
-    for (auto& result : page.results) result.job = position_of[result.job];
+    std::erase_if(page.results, [&](const auto& one) { return !position_of.contains(one.job); });
+    for (auto& result : page.results) result.job = position_of.at(result.job);
     std::ranges::sort(page.results, {}, &client::JobResult::job);
 
     auto& counts = page.counts;

@@ -34,6 +34,8 @@ public:
 
     /// Returns the first job with this digest that is not matched yet, and matches it; null: none.
     const Job* take(std::uint64_t digest);
+    /// Returns whether `match` would find a job for this line.
+    bool has_job_for(std::string_view body) const;
     /// Takes the next line of the input, and returns whether the ticket had a job for it.
     bool match(std::string_view body, std::uint64_t line);
 
@@ -43,7 +45,7 @@ public:
     std::uint64_t count_unmatched() const { return jobs_.size() - matched_; }
     std::uint64_t count_unmatched(State state) const;
     std::vector<std::uint64_t> list_unmatched(State state) const;
-    /// Says how many of the input's `lines` had run earlier, and what else the ticket has.
+    /// Says how many of the input's `lines` had ended earlier, and what else the ticket has.
     std::string summary(std::uint64_t lines) const;
     std::string summary() const { return summary(lines_.size()); }
 
@@ -63,7 +65,7 @@ private:
     std::vector<Job> jobs_;  // by digest, then by number
     std::vector<Line> lines_;
     std::array<std::uint64_t, broker::job_state_letters.size()> unmatched_{};  // by state
-    std::uint64_t matched_ = 0, matched_and_ended_ = 0;
+    std::uint64_t matched_ = 0, matched_succeeded_ = 0, matched_failed_ = 0;
 };
 
 }  // namespace cmq::cmd

@@ -118,12 +118,22 @@ tl::unexpected<Error> nothing_ran(const std::string& ticket, const std::string& 
                                   "results, add --resume; to start afresh, add --rerun");
 }
 
-Status batch_verdict(std::uint64_t good, std::uint64_t all, Words problems) {
+BatchVerdict batch_verdict(std::uint64_t good, std::uint64_t all, Words problems) {
     if (good < all)
         problems.insert(problems.begin(), std::to_string(all - good) + " of " +
                                               counted(all, "job") + " did not succeed");
     if (problems.empty()) return {};
-    return fail(good == 0 ? Code::internal : Code::partial, joined(problems, "; "));
+    return {good == 0 ? exit_code::failed : exit_code::partial, joined(problems, "; ")};
+}
+
+Status announce_verdict(Context& context, const Result<BatchVerdict>& verdict) {
+    if (!verdict) return tl::unexpected(verdict.error());
+    if (!verdict->is_good()) context.status = verdict->status;
+    if (verdict->complaint.empty()) return {};
+    (void)context.flush();  // The complaint follows the results, and the status is set already.
+    context.err << tinted(Tint::red, "cmq:", context.color_for(context.reader_of_err())) << ' '
+                << printable(verdict->complaint) << '\n';
+    return {};
 }
 
 void ResultPrinter::write_above_progress(const std::function<void()>& write) {
@@ -156,7 +166,9 @@ void ResultPrinter::end_open_line() {
 
 void ResultPrinter::write(const client::JobResult& result) {
     if (is_plain()) {
-        write_output(result.run.output);
+        // The rest of a cut line would join the next output, and make a row that no job wrote.
+        const std::string_view output = result.run.output;
+        write_output(result.run.is_cut ? output.substr(0, output.rfind('\n') + 1) : output);
         // The reason is that of ChildEnd::reason, or of a job that has run for too long.
         const bool was_killed =
             result.reason.starts_with("signal ") || result.reason.starts_with("timeout after ");

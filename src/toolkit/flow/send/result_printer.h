@@ -11,6 +11,7 @@
 
 #include "base/result.h"
 #include "cli/cli.h"
+#include "cli/errors.h"
 #include "cli/progress.h"
 #include "client/messages.h"
 
@@ -30,9 +31,19 @@ std::string job_label(const client::JobResult& result);
 tl::unexpected<Error> nothing_ran(const std::string& ticket, const std::string& why,
                                   std::chrono::seconds age);
 
+/// How a batch of jobs has ended. Failed jobs are no error of the command that waited for them.
+struct BatchVerdict {
+    int status = exit_code::done;
+    std::string complaint{};  // empty: there is nothing to say
+
+    bool is_good() const { return status == exit_code::done; }
+};
+
 /// Returns how a batch of `all` jobs has ended. If not all are `good`, or there are other
-/// `problems`, fails with Code::partial, or with Code::internal if no job is good.
-Status batch_verdict(std::uint64_t good, std::uint64_t all, Words problems);
+/// `problems`, the status is `partial`, or `failed` if no job is good.
+BatchVerdict batch_verdict(std::uint64_t good, std::uint64_t all, Words problems);
+/// Prints the complaint, and makes the verdict the command's exit status. Passes an error on.
+Status announce_verdict(Context& context, const Result<BatchVerdict>& verdict);
 
 /// Writes to standard output without flushing it, except on a terminal.
 class ResultPrinter {
@@ -58,7 +69,8 @@ public:
     void write_output(std::string_view bytes);
     /// Ends the output of a job that was stopped, so that the next one begins a line of its own.
     void end_open_line();
-    /// Writes `result`. In the plain format, that is the rest of its output.
+    /// Writes `result`. In the plain format, that is the rest of its output; of an output that was
+    /// cut, only the whole lines.
     void write(const client::JobResult& result);
     /// Counts `result`, and says what went wrong with its job.
     void count(const client::JobResult& result);

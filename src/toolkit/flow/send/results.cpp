@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <numeric>
 #include <utility>
 
 #include "api/errors.h"
@@ -57,15 +56,6 @@ bool awaits_jobs(const Error& error) {
            error.cause == Error::Cause::delayed_quota;
 }
 
-/// Returns the options of a request for `jobs`, which the ticket numbers after job `before`.
-client::SendOptions options_of(std::span<const OutgoingMessage> jobs, std::uint64_t before) {
-    auto options = jobs.front().options;
-    options.first_job = before + 1;
-    for (const auto& job : jobs)
-        if (job.line > 0) options.lines.push_back(job.line);
-    return options;
-}
-
 }  // namespace
 
 Words connection_words(const Context& context) {
@@ -111,21 +101,18 @@ void ResultOptions::describe(Arguments& arguments) {
     arguments.flag(
         "--await-reader", awaits_reader,
         "wait until all results were read from the pipe (the default for an unnamed ticket)");
-    arguments.flag(
-        "--no-await-reader", ignores_reader,
-        "delete a result of an unnamed ticket once it is written, even if it is never read");
+    arguments
+        .flag("--no-await-reader", ignores_reader,
+              "delete a result of an unnamed ticket once it is written, even if it is never read")
+        .excludes({"--await-reader"});
 }
 
 Status ResultOptions::check(const Form& form, const std::string& ticket) const {
-    if (awaits_reader && ignores_reader)
-        return fail(Code::invalid, "give only one of --await-reader and --no-await-reader");
     if (is_detached && (is_unordered || awaits_reader || ignores_reader))
         return fail(
             Code::invalid,
             "--detach does not wait for results; give --await-reader and --unordered to the "
             "command that collects the results");
-    if (is_detached && only_failed)
-        return fail(Code::invalid, "--detach prints no results, so leave out --failed");
     CMQ_TRY(check_template_keys(form.pattern, result_keys(), "is not a key of a result"));
     if (!broker::is_ticket(ticket)) return {};
     return check_template_keys(form.pattern, unnamed_result_keys(),
@@ -165,14 +152,25 @@ ResultCollector::ResultCollector(Context& context, Form form, client::Client& cl
     if (options.ignores_reader) resume_command_ += " --no-await-reader";
 }
 
-/// Ids rise, so one that does not was deduplicated, and has no result of its own.
+ResultCursor::Rules ResultCollector::cursor_rules() const {
+    return {.is_named = is_named_,
+            .is_unordered = options_.is_unordered,
+            .is_resumed = matcher_ != nullptr,
+            .awaits_reader = options_.awaits_reader};
+}
+
+void ResultCollector::follow(const JobMatcher& matcher) {
+    matcher_ = &matcher;
+    cursor_ = ResultCursor(cursor_rules());
+}
+
 void ResultCollector::note_sent(std::span<const std::string> ids) {
-    for (const auto& text : ids)
-        if (const auto id = parse_digits(text).value_or(0); id > last_id_) {
-            last_id_ = id;
-            ++sent_;
-            is_waiting_ = true;
-        }
+    for (const auto& text : ids) cursor_.note_sent(parse_digits(text).value_or(0));
+}
+
+void ResultCollector::note_stored(std::uint64_t lines) {
+    cursor_.note_stored(lines);
+    stalled_since_ = clock_.steady();
 }
 
 Status ResultCollector::collect(const std::function<bool()>& has_other_work) {
@@ -184,27 +182,26 @@ Status ResultCollector::collect(const std::function<bool()>& has_other_work) {
 
 void ResultCollector::poll(const std::function<bool()>& has_other_work) {
     auto pause = result_pause_min;
-    for (int failures = 0; is_waiting_ && !failure_ && !stop_.happened();) {
+    for (int failures = 0; cursor_.is_waiting() && !failure_ && !stop_.happened();) {
         if (clock_.steady() < next_look_ && has_other_work()) break;
-        const auto before = printed_ + counts_.finished;
+        const auto before = cursor_.printed() + cursor_.counts().finished;
         const auto asked = clock_.steady();
         const auto has_more = take_page();
         failures = has_more ? 0 : failures + 1;
         if (!has_more && (ends_watching(has_more.error()) || failures == result_tries))
             failure_ = has_more.error();
-        if (failure_ && failure_->code == Code::timed_out && collected_earlier_ &&
+        if (failure_ && failure_->code == Code::timed_out && cursor_.collected_earlier() &&
             failure_->message != reader_too_slow) {
-            const auto jobs = std::max(counts_.jobs, sent_ - closed_jobs_);
-            failure_ = out_of_time(context_, jobs - std::max(counts_.finished, through_), jobs);
+            failure_ = out_of_time(context_, cursor_.jobs() - cursor_.finished(), cursor_.jobs());
             // The deadline also cuts off a request that a sound broker had no time to answer.
             if (clock_.steady() >= asked + client::late_answer_time)
                 failure_->message += ": " + has_more.error().message;
         }
-        const bool has_advanced = printed_ + counts_.finished != before;
+        const bool has_advanced = cursor_.printed() + cursor_.counts().finished != before;
         if (has_advanced) stalled_since_ = clock_.steady();
         if (has_more.value_or(false)) continue;
         next_look_ = clock_.steady() + result_pause_max;
-        if (!is_waiting_ || failure_ || has_other_work()) break;
+        if (!cursor_.is_waiting() || failure_ || has_other_work()) break;
         if (has_more) explain_stall();
         pause = has_advanced ? result_pause_min : std::min(pause * 5 / 4, result_pause_max);
         stop_.wait_for(pause);
@@ -219,119 +216,50 @@ void ResultCollector::explain_stall() {
         progress_.say("waiting: " + cause.text);
 }
 
-Result<client::ResultPage> ResultCollector::read_page() {
-    if (window_.empty() && matcher_) return read_matched_page();
-    if (window_.empty())
-        return is_named_ || !unread_.empty() ? ticket_.results_after(through_) : ticket_.results();
-    std::vector<std::uint64_t> jobs;
-    for (page_end_ = page_after_; jobs.size() < broker::result_page_max;) {
-        if (page_end_ == window_end_) window_.insert(++window_end_);
-        jobs.push_back(page_end_ = *window_.upper_bound(page_end_));
-    }
-    return matcher_ ? matcher_->read(ticket_, jobs, sent_) : ticket_.results_of(jobs);
+Result<client::ResultPage> ResultCollector::read_page(const ResultCursor::Request& request) {
+    using Kind = ResultCursor::Request::Kind;
+    if (request.kind == Kind::oldest) return ticket_.results();
+    if (request.kind == Kind::behind) return ticket_.results_after(request.after);
+    return matcher_ ? matcher_->read(ticket_, request.jobs, cursor_.sent())
+                    : ticket_.results_of(request.jobs);
 }
 
-/// Returns the next results in the order of the input. While the first is missing, it asks only for
-/// that one, since later results could fill every answer.
-Result<client::ResultPage> ResultCollector::read_matched_page() {
-    std::vector<std::uint64_t> positions(was_page_empty_ ? 1 : broker::result_page_max);
-    std::iota(positions.begin(), positions.end(), through_ + 1);
-    auto page = CMQ_TRY(matcher_->read(ticket_, positions, sent_));
-    auto& results = page.results;
-    const auto gap = std::ranges::mismatch(results, positions, {}, &client::JobResult::job).in1;
-    results.erase(gap, results.end());
-    was_page_empty_ = results.empty();
-    return page;
-}
-
-/// Moves through the window while the counts show finished jobs that are not printed. Those that
-/// finish meanwhile may be in an earlier part, so they wait for the next round.
-bool ResultCollector::look_further(bool has_printed) {
-    if (page_after_ == 0) finished_before_ = counts_.finished;
-    const bool goes_on = finished_before_ > window_end_ - window_.size() &&
-                         page_end_ < std::min(counts_.jobs, printable_);
-    if (!goes_on || !has_printed) page_after_ = goes_on ? page_end_ : 0;
-    return goes_on;
-}
-
-/// Returns whether more results may be there already. The first page is always read in order, as
-/// it tells where an earlier command has stopped.
+/// Returns whether more results may be there already.
 Result<bool> ResultCollector::take_page() {
-    // After a send, only the page shows whether it is still the same ticket.
-    if (unacknowledged_ > 0 || closed_jobs_ + counts_.jobs >= sent_) CMQ_TRY(acknowledge());
-    auto page = CMQ_TRY(read_page());
-    const bool is_from_start = !is_named_ && window_.empty() && unread_.empty();
-    counts_ = page.counts;
-    if (follows_new_ticket()) return true;
-    if (!collected_earlier_) collected_earlier_ = sent_ > 0 ? 0 : counts_.collected;
-    if (counts_.is_halted && !std::exchange(is_halted_, true)) {
-        progress_.say("halted after " + counted(counts_.failed, "failure"));
+    if (cursor_.acknowledges_first()) CMQ_TRY(acknowledge());
+    auto page = CMQ_TRY(read_page(cursor_.ask()));
+    auto results = cursor_.accept(std::move(page));
+    if (!results) return true;
+    const auto& counts = cursor_.counts();
+    if (counts.is_halted && !std::exchange(is_halted_, true)) {
+        progress_.say("halted after " + counted(counts.failed, "failure"));
         printer_.note_halt();
     }
-    while (!window_.empty() && *window_.begin() <= counts_.collected) {  // by another reader
-        window_.erase(window_.begin());
-        window_.insert(++window_end_);
-        skip_through(*window_.begin() - 1);
-    }
-    const auto before = printed_;
-    for (auto& result : page.results) {
+    for (auto& result : *results) {
         const auto job = result.job;
-        if (job > printable_) break;
         CMQ_TRY(print_result(std::move(result)));
-        if (window_.erase(job) > 0) window_.insert(++window_end_);
-        through_ = window_.empty() ? job : *window_.begin() - 1;
-        if (!is_named_ || options_.awaits_reader)
-            unread_.push_back({output_->written_bytes(), through_});
+        cursor_.note_printed(job, output_->written_bytes());
     }
-    if (is_from_start) {
-        if (const auto lost = page.through - counts_.collected - page.results.size(); lost > 0) {
-            progress_.say("a repair of the broker has lost " + counted(lost, "result"));
-            lost_ += lost;
-            skip_through(page.through);
-        }
-        through_ = page.through;
-    }
-    if (options_.is_unordered && window_.empty()) window_.insert(window_end_ = through_ + 1);
+    if (const auto lost = cursor_.end_page(); lost > 0)
+        progress_.say("a repair of the broker has lost " + counted(lost, "result"));
     CMQ_TRY(acknowledge());
-    is_waiting_ = std::max(through_, counts_.collected) < std::min(counts_.jobs, printable_);
-    const auto done = std::max(counts_.finished, through_);
-    progress_.show(done, share_of(done, counts_.jobs),
-                   std::to_string(counts_.jobs - done) + " to go, " +
-                       std::to_string(done - counts_.succeeded) + " failed");
-    return (options_.is_unordered && look_further(printed_ > before)) ||
-           printed_ - before == broker::result_page_max;
-}
-
-/// A reader that finds all results collected closes an unnamed ticket. If its sender has more
-/// input, the next job makes a new ticket, whose jobs count from 1 again.
-bool ResultCollector::follows_new_ticket() {
-    if (is_named_ || closed_jobs_ + counts_.jobs >= sent_) return false;
-    closed_jobs_ = sent_ - counts_.jobs;
-    through_ = unacknowledged_ = page_after_ = window_end_ = 0;
-    window_.clear();
-    for (auto& one : unread_) one.through = 0;
-    return true;
-}
-
-void ResultCollector::skip_through(std::uint64_t job) {
-    (unread_.empty() ? unacknowledged_ : unread_.back().through) = through_ = job;
-}
-
-void ResultCollector::note_read(std::uint64_t bytes) {
-    for (; !unread_.empty() && unread_.front().end <= bytes; unread_.pop_front())
-        unacknowledged_ = unread_.front().through;
+    const auto done = cursor_.finished();
+    progress_.show(done, share_of(done, counts.jobs),
+                   std::to_string(counts.jobs - done) + " to go, " +
+                       std::to_string(done - counts.succeeded) + " failed");
+    return cursor_.look_ahead();
 }
 
 Status ResultCollector::await_reader() {
     reader_.until([this] {
-        note_read(reader_.taken_bytes());
-        return unread_.empty();
+        cursor_.note_read(reader_.taken_bytes());
+        return cursor_.unread() == 0;
     });
     follow_deadline();
-    if (unread_.empty()) return {};
+    if (cursor_.unread() == 0) return {};
     if (reader_.is_late()) return fail(Code::timed_out, reader_too_slow);
-    return fail(Code::io,
-                "standard output is closed, with " + counted(unread_.size(), "result") + " unread");
+    return fail(Code::io, "standard output is closed, with " + counted(cursor_.unread(), "result") +
+                              " unread");
 }
 
 /// Gives the client the time that a wait for the reader has added.
@@ -340,9 +268,10 @@ void ResultCollector::follow_deadline() {
 }
 
 Status ResultCollector::acknowledge() {
-    note_read(reader_.taken_bytes());
-    if (unacknowledged_ > 0 && !is_named_) CMQ_TRY(ticket_.delete_results(unacknowledged_));
-    unacknowledged_ = 0;
+    cursor_.note_read(reader_.taken_bytes());
+    if (const auto through = cursor_.deletable(); through > 0)
+        CMQ_TRY(ticket_.delete_results(through));
+    cursor_.note_acknowledged();
     return {};
 }
 
@@ -354,7 +283,6 @@ Status ResultCollector::print_result(client::JobResult result) {
             return reader_.is_late() ? fail(Code::timed_out, reader_too_slow) : flushed;
         follow_deadline();
     }
-    ++printed_;
     printer_.count(result);
     return {};
 }
@@ -363,38 +291,49 @@ void ResultCollector::end_output() {
     if (!options_.is_detached) printer_.end();
 }
 
-Status ResultCollector::finish() {
+Result<BatchVerdict> ResultCollector::finish() {
     if (options_.is_detached) {
         say_how_to_resume();
-        return {};
+        return BatchVerdict{};
     }
-    is_waiting_ = is_waiting_ || is_named_ || sent_ == 0;  // The latest page may be outdated.
+    cursor_.note_end_of_input();
     poll([] { return false; });
     auto collected = failure_ ? Status(tl::unexpected(*failure_)) : Status();
     progress_.clear();
     const bool is_gone = !collected && collected.error().code == Code::not_found;
     const bool is_refused = !collected && is_named_ && collected.error().code == Code::forbidden;
-    if (!collected && (collected.error().code != Code::timed_out || !collected_earlier_))
+    if (!collected && (collected.error().code != Code::timed_out || !cursor_.collected_earlier()))
         collected.error().message = "could not collect results from " + in_quotes(queue_) + ": " +
                                     collected.error().message;
-    if ((is_gone || is_refused) && sent_ + counts_.jobs == 0) return collected;
+    if ((is_gone || is_refused) && cursor_.sent() + cursor_.counts().jobs == 0)
+        return tl::unexpected(collected.error());
     end_output();
     if (is_gone) {
         progress_.say(collected.error().message);
         return verdict();
     }
     if (auto read = await_reader(); collected) collected = std::move(read);
-    if (!is_waiting_ && unread_.empty()) {
+    if (!cursor_.is_waiting() && cursor_.unread() == 0) {
         if (!is_named_ && acknowledge()) (void)ticket_.close();  // An empty ticket also expires.
         return verdict();
     }
-    const bool is_ahead = !is_named_ && (window_end_ > through_ + window_.size() ||
-                                         (!unread_.empty() && !output_->is_reader_gone()));
+    const bool is_ahead = !is_named_ && (cursor_.has_printed_ahead() ||
+                                         (cursor_.unread() > 0 && !output_->is_reader_gone()));
     if (!acknowledge() || is_ahead) progress_.say("the last results may be printed again");
     say_how_to_resume();
-    if (!stop_.happened()) return collected;
-    context_.status = exit_code::interrupted;
-    return {};
+    if (stop_.happened()) return BatchVerdict{exit_code::interrupted};
+    CMQ_TRY(collected);
+    return BatchVerdict{};
+}
+
+Result<BatchVerdict> ResultCollector::abandon(const Error& error) {
+    end_output();
+    if (cursor_.sent() > 0 && error.code != Code::exists)
+        progress_.say("stopped after " + counted(cursor_.sent(), "job") +
+                      "; repeat the command to send the rest and print all results");
+    if (stop_.happened()) return BatchVerdict{exit_code::interrupted};
+    return explained(client_, "send to", queue_,
+                     with_quota_advice(context_, client_, queue_, error));
 }
 
 Status ResultCollector::requeue() {
@@ -417,14 +356,13 @@ Status ResultCollector::requeue() {
     return queued;
 }
 
-Status ResultCollector::retry() {
+Result<BatchVerdict> ResultCollector::retry() {
     const auto queued = requeue();
     if (queued) return finish();
     if (!stop_.happened())
         return explained(client_, "retry all jobs in", queue_,
                          with_quota_advice(context_, client_, queue_, queued.error()));
-    context_.status = exit_code::interrupted;
-    return {};
+    return BatchVerdict{exit_code::interrupted};
 }
 
 /// Without --retry-for, gives up when an empty queue refuses the request: then no job that ends can
@@ -451,26 +389,28 @@ Status ResultCollector::when_room(const std::function<Status()>& request) {
 
 void ResultCollector::say_how_to_resume() {
     progress_.say(
-        std::string(is_waiting_ || unread_.empty() ? "the jobs keep running; " : "") +
+        std::string(cursor_.is_waiting() || cursor_.unread() == 0 ? "the jobs keep running; "
+                                                                  : "") +
         (is_named_ ? "print all results with: " : "collect the remaining results with: ") +
         resume_command_);
 }
 
 /// The ticket also counts what an earlier command has printed, but not results that were lost.
-Status ResultCollector::verdict() {
+BatchVerdict ResultCollector::verdict() {
     const auto& printed = printer_.counts();
-    const auto bad = printed.bad + lost_;
-    const auto all = std::max({sent_, counts_.jobs, printed.good + bad});
-    const auto good =
-        is_waiting_ ? printed.good : std::clamp(counts_.succeeded, printed.good, all - bad);
+    const auto bad = printed.bad + cursor_.lost();
+    const auto all = std::max({cursor_.sent(), cursor_.counts().jobs, printed.good + bad});
+    const auto good = cursor_.is_waiting()
+                          ? printed.good
+                          : std::clamp(cursor_.counts().succeeded, printed.good, all - bad);
     // A reader that has taken the last result of an unnamed ticket also deletes the ticket.
-    if (const auto seen = collected_earlier_.value_or(0) + printed.good + bad;
+    if (const auto seen = cursor_.collected_earlier().value_or(0) + printed.good + bad;
         !is_named_ && seen < all &&
         (!failure_ || client_.queue(queue_).value_or(client::QueueDetails{}).attributes.results))
-        return fail(Code::partial, "the output is incomplete: another reader took " +
-                                       std::string(failure_ ? "or deleted " : "") +
-                                       std::to_string(all - seen) + " of " +
-                                       counted(all, "result"));
+        return {exit_code::partial, "the output is incomplete: another reader took " +
+                                        std::string(failure_ ? "or deleted " : "") +
+                                        std::to_string(all - seen) + " of " +
+                                        counted(all, "result")};
     Words problems;
     if (printed.unreported > 0)
         problems.emplace_back(
@@ -479,147 +419,15 @@ Status ResultCollector::verdict() {
     if (cancelled > 0) problems.push_back("cancelled " + counted(cancelled, "job"));
     if (cancelled > 0 && is_named_) {
         // A retry without --halt would clear the stored limit.
-        const auto limit = options_.halt ? "" : " --halt " + std::to_string(counts_.halt_after);
+        const auto limit =
+            options_.halt ? "" : " --halt " + std::to_string(cursor_.counts().halt_after);
         progress_.say("to run the rest: " + resume_command_ + limit + " --retry" +
-                      (counts_.is_complete ? "" : "; then repeat the send"));
+                      (cursor_.counts().is_complete ? "" : "; then repeat the send"));
     }
-    if (is_named_ && !counts_.is_complete)
+    if (is_named_ && !cursor_.counts().is_complete)
         problems.emplace_back(
             "the ticket is incomplete, as no sender has reached the end of its input");
     return batch_verdict(good, all, std::move(problems));
-}
-
-Status BatchSender::add(OutgoingMessage job) {
-    if (std::ssize(waiting_) == broker::batch.most ||
-        std::cmp_greater(waiting_bytes_ + job.body.size(), broker::batch_bytes_max))
-        CMQ_TRY(flush());
-    waiting_bytes_ += job.body.size();
-    waiting_.push_back(std::move(job));
-    ++lines_;
-    return {};
-}
-
-void BatchSender::skip() {
-    ++lines_;
-    if (waiting_.empty()) note_stored(lines_);
-}
-
-/// Lets the collector print the results of the first `lines`.
-void BatchSender::note_stored(std::uint64_t lines) {
-    results_.printable_ = results_.sent_ = lines;
-    results_.is_waiting_ = true;
-    results_.stalled_since_ = results_.clock_.steady();
-}
-
-Status BatchSender::flush() {
-    const auto jobs = std::exchange(waiting_, {});
-    waiting_bytes_ = 0;
-    // The same signal may have ended the program that writes the input, in the middle of a line.
-    if (results_.stop_.wait_for({})) return fail(Code::io, "interrupted");
-    if (!jobs.empty()) CMQ_TRY(restart_once());
-    const auto differ = [](const auto& a, const auto& b) { return a.options != b.options; };
-    const bool is_sent = std::ranges::adjacent_find(jobs, differ) != jobs.end() && send_mixed(jobs);
-    for (auto first = jobs.begin(); !is_sent && first != jobs.end();) {
-        const auto end =
-            std::find_if(first, jobs.end(), [&](const auto& job) { return differ(*first, job); });
-        CMQ_TRY(send_alike({first, end}));
-        first = end;
-    }
-    if (!jobs.empty()) note_stored(lines_);
-    return {};
-}
-
-/// Sends jobs with different options as the entries of one request, and returns whether the ticket
-/// has them all. Each follows the previous one, so none is stored behind a refused one. After a
-/// failure the caller sends them again, which finds the cause and stores no job twice.
-bool BatchSender::send_mixed(std::span<const OutgoingMessage> jobs) {
-    auto& client = results_.client_;
-    if (!pipeline_) {
-        auto opened = client.pipeline();
-        if (!opened) return false;
-        pipeline_.emplace(*std::move(opened));
-    }
-    // The broker only compares the jobs that it has, and remembers no link for them.
-    const bool has_new = jobs_ + jobs.size() > earlier_;
-    const auto chain = hex_encode(random_bytes(16));
-    std::size_t asked = 0;
-    for (; asked < jobs.size(); ++asked) {
-        auto call = client::sending(results_.queue_, {&jobs[asked].body, 1},
-                                    options_of(jobs.subspan(asked, 1), jobs_ + asked));
-        if (!call) break;
-        auto& parameters = call->parameters;
-        if (has_new && asked > 0) {
-            parameters.emplace_back("follows", chain + std::to_string(asked - 1));
-            parameters.emplace_back("followsGroup", jobs[asked - 1].options.group);
-        }
-        if (has_new && asked + 1 < jobs.size())
-            parameters.emplace_back("linkId", chain + std::to_string(asked));
-        pipeline_->gather(*call, 1);
-    }
-    std::size_t stored = 0;
-    for (; asked > 0 && pipeline_; --asked) {
-        const auto outcome = pipeline_->next([this] { return results_.stop_.happened(); });
-        if (outcome)
-            ++stored;
-        else if (outcome.error().number == 0 || client::may_pass(outcome.error()))
-            pipeline_.reset();  // The next one goes to the broker that the client finds meanwhile.
-    }
-    if (stored == jobs.size()) jobs_ += stored;
-    return stored == jobs.size();
-}
-
-/// Sends jobs with equal options: as a batch, or one by one if some of them may be accepted.
-Status BatchSender::send_alike(std::span<const OutgoingMessage> jobs) {
-    if (jobs.size() > 1) {
-        auto sent = send(jobs);
-        if (sent) note_stored(results_.sent_ + jobs.size());
-        if (sent || (sent.error().code != Code::invalid && !client::lacks_room(sent.error())))
-            return sent;
-    }
-    for (const auto& job : jobs) {
-        const auto sent = results_.when_room([&] { return send({&job, 1}); });
-        if (!sent && sent.error().code == Code::invalid && job.line > 0)
-            return fail_in("line " + std::to_string(job.line), sent.error());
-        CMQ_TRY(sent);
-        note_stored(results_.sent_ + 1);
-    }
-    return {};
-}
-
-/// Carries out `--rerun`. That waits for the first new job, so that bad input costs no results.
-Status BatchSender::restart_once() {
-    if (std::exchange(start_, Start::resume) == Start::resume) return {};
-    return results_.ticket_.rerun();
-}
-
-Status BatchSender::send(std::span<const OutgoingMessage> jobs) {
-    std::vector<std::string> bodies;
-    for (const auto& job : jobs) bodies.push_back(job.body);
-    if (const auto sent = results_.ticket_.send(bodies, options_of(jobs, jobs_)); !sent)
-        return tl::unexpected(with_size_advice(
-            api::about(sent.error(), Error::Subject::queue, results_.queue_), jobs.front()));
-    jobs_ += jobs.size();
-    return {};
-}
-
-Status BatchSender::finish(const Status& read) {
-    if (results_.refuses_input() && !read) return results_.finish();
-    auto sent = flush();
-    if (sent) sent = read;
-    if (sent) sent = restart_once();
-    if (sent) sent = results_.ticket_.end_input(jobs_);
-    if (sent || results_.refuses_input()) return results_.finish();
-    results_.end_output();
-    if (results_.sent_ > 0 && sent.error().code != Code::exists)
-        results_.progress_.say("stopped after " + counted(results_.sent_, "job") +
-                               "; repeat the command to send the rest and print all results");
-    if (results_.stop_.happened()) {
-        results_.context_.status = exit_code::interrupted;
-        return {};
-    }
-    return explained(
-        results_.client_, "send to", results_.queue_,
-        with_quota_advice(results_.context_, results_.client_, results_.queue_, sent.error()));
 }
 
 }  // namespace cmq::cmd
