@@ -159,6 +159,8 @@ struct RewindPeeked {
 /// The receipt handles, in decimal digits, of those deliveries whose messages were cancelled.
 struct CancelledHandles {
     std::vector<std::string> handles{};
+    /// The ConsumerId of each lease that was asked about and holds. It does not leave the leader.
+    std::vector<std::uint32_t> holders{};
 };
 
 // The API's response encoders compute the structs below from the state machine's answer.

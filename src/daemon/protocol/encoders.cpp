@@ -423,6 +423,7 @@ void running_job(JsonWriter& json, const broker::Answer& answer, const EncodeOpt
     const auto& page = reply<broker::Peeked>(answer);
     if (page.items.empty()) return;
     json.digits("msgId", page.items[0].id.value);
+    json.number("visibleTime", seconds_of(page.items[0].until));
     JsonFields listed(json);
     peeked_fields(listed, page.items[0]);
     if (!page.hides_bodies && !answer.bodies[0].is_damaged())

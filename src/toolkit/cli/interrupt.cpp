@@ -89,8 +89,10 @@ void Interrupt::watch() {
     }
 }
 
-/// The first signal stays pending until it is noted, so that `wait_for` sees one or the other.
-void Interrupt::take_signal() {
+/// Returns whether the signal is a second wish to stop. The first signal stays pending until it is
+/// noted, so that `wait_for` sees one or the other.
+bool Interrupt::read_signal() {
+    const std::lock_guard lock(reading_);
     const auto now = std::chrono::steady_clock::now();
     const bool is_first = !happened_;
     if (is_first) {
@@ -101,7 +103,12 @@ void Interrupt::take_signal() {
     signalfd_siginfo signal;
     CMQ_CHECK(::read(signals_, &signal, sizeof signal) == sizeof signal);
     if (is_first) number_ = signal.ssi_signo;
-    if (signal.ssi_signo == number_ && now < at_.load() + one_wish) return;
+    if (signal.ssi_signo == SIGINT && signal.ssi_code == SI_KERNEL) has_ctrl_c_ = true;
+    return signal.ssi_signo != number_ || now >= at_.load() + one_wish;
+}
+
+void Interrupt::take_signal() {
+    if (!read_signal()) return;
     if (on_second_) {
         on_second_();
         is_readable_within(ended_, std::chrono::seconds{3});
@@ -112,6 +119,14 @@ void Interrupt::take_signal() {
 bool Interrupt::is_urgent() const {
     constexpr std::chrono::seconds moment{1};
     return happened_ && std::chrono::steady_clock::now() >= at_.load() + moment;
+}
+
+bool Interrupt::is_ctrl_c() const {
+    if (!wait_for({})) return false;
+    const std::lock_guard lock(reading_);
+    // A second signal may still be unread, and then its sender is unknown.
+    sigset_t pending;
+    return has_ctrl_c_ || (::sigpending(&pending) == 0 && sigismember(&pending, SIGINT) == 1);
 }
 
 int Interrupt::noted() { return current_noted; }

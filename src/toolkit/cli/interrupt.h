@@ -6,6 +6,7 @@
 #include <csignal>
 #include <cstdint>
 #include <functional>
+#include <mutex>
 #include <thread>
 
 namespace cmq::cmd {
@@ -20,6 +21,9 @@ public:
     /// Waits, and returns true if a signal came. Ends early when the reader has closed the output.
     /// Unlike `happened`, it misses no signal that was sent before the call.
     virtual bool wait_for(std::chrono::milliseconds duration) const = 0;
+    /// Returns whether Ctrl-C was pressed on the terminal, which also signals our programs. It
+    /// misses no Ctrl-C that came before the call.
+    virtual bool is_ctrl_c() const { return false; }
 };
 
 /// After the first signal `on_signal` is called repeatedly until this object is destroyed, since
@@ -47,10 +51,12 @@ public:
     static int noted();
     static bool is_noted();
     bool wait_for(std::chrono::milliseconds duration) const override;
+    bool is_ctrl_c() const override;
 
 private:
     void watch();
     void take_signal();
+    bool read_signal();
 
     std::function<void()> on_signal_, on_second_;
     sigset_t blocked_before_{};
@@ -61,6 +67,8 @@ private:
     std::atomic<std::chrono::steady_clock::time_point> at_{};  // first signal; set before happened_
     std::atomic<bool> happened_ = false;
     std::atomic<std::uint32_t> number_ = 0;
+    mutable std::mutex reading_;  // is held while a signal is read; guards has_ctrl_c_
+    bool has_ctrl_c_ = false;
     std::thread watcher_;
 };
 

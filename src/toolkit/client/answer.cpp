@@ -457,6 +457,7 @@ void fields(JsonReader& visit, RunningJob& job) {
     visit("inFlightSeconds", job.in_flight_for);
     visit("holder", job.holder, Shown::brief);
     visit("inputBase64", job.input);
+    visit("visibleTime", job.lease_end, Shown::seconds);
 }
 void fields(JsonReader& visit, PlannedShard& plan) { shard_plan_fields(visit, plan); }
 void fields(JsonReader& visit, Rotation& rotation) { rotation_fields(visit, rotation); }

@@ -84,6 +84,7 @@ struct RunningJob {
     std::optional<std::chrono::seconds> in_flight_for{};
     std::optional<broker::ConsumerView> holder{};  // unknown after a restart or a new leader
     std::optional<std::string> input{};            // if the key may peek, or owns the job's ticket
+    std::optional<Stamp> lease_end{};              // Older brokers omit it.
 };
 
 /// The answer to a send.

@@ -226,6 +226,29 @@ def test_a_cancel_ends_every_process_of_its_job_and_no_other_job(queue: Queue) -
     assert queue.cmq.json("queue", "show", queue.dead)["ready"] == 0
 
 
+def test_a_wait_advises_a_cancel_only_while_the_worker_lives(file_broker: Any, tmp_path: Path) -> None:
+    """The leases are too long for a renewal, so only the checks for cancels show that a worker lives."""
+    killed, single, batch, once = queues = [Queue(file_broker, tmp_path) for _ in range(4)]
+    workers = []
+    for queue, options in zip(queues, (["--follow"], ["--follow"], ["--follow", "--batch-size=2"], [])):
+        queue.cmq("queue", "set", queue.name, "--visibility-timeout=1h")
+        queue.send("a", "b")
+        workers.append(queue.start("cat >> begun; exec sleep 600", *options))
+    wait_until("the jobs", lambda: len(killed.lines("begun")) == 5)
+
+    def notice(queue: Queue, timeout: str = "0s") -> str:
+        return str(queue.cmq.run("wait", queue.name, "--timeout", timeout, statuses=[5]).stderr)
+
+    workers[0].kill()
+    early = notice(killed, "6s")
+    lease_end = killed.cmq("queue", "peek", killed.name, "--phase=in-flight", "-o", "template={next_visible}")
+    assert "cmq cancel" not in early and lease_end[:19] in early
+    wait_until("the verdict", lambda: "that worker is gone" in notice(killed, "1s"))
+    for queue in single, batch:
+        wait_until("the advice", lambda: f"cmq cancel --running {queue.name}" in notice(queue))
+    assert not re.search("cmq cancel|that worker is gone", notice(once))
+
+
 def test_a_job_that_kills_its_worker_takes_no_neighbour_with_it(queue: Queue) -> None:
     queue.cmq("queue", "set", queue.name, "--visibility-timeout=2s")
     queue.send("a", "killer", "b", "c")

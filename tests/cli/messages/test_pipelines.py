@@ -3,6 +3,7 @@
 import re
 import shlex
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -46,6 +47,32 @@ def test_no_line_is_sent_if_one_is_too_large(stages):
     stages("send", "a", "x")
     stages("receive", "a", "--output-to", "b", "--lines", "--", "sh", "-c", "seq 200; printf %2000s x", statuses=[1])
     assert [stages.json("queue", "show", name)["ready"] for name in "ab"] == [1, 0]
+
+
+@pytest.mark.parametrize("row", [r"Z\374rich", r"a\000b"])
+def test_no_line_is_sent_if_one_is_not_text(stages, row):
+    stages("send", "a", "x")
+    done = stages.run("receive", "a", "--output-to", "b", "--lines", "--", "printf", rf"good\n\n{row}\n", statuses=[1])
+    assert "line 3" in done.stderr
+    assert [stages.json("queue", "show", name)["ready"] for name in "ab"] == [1, 0]
+
+
+def test_short_lines_take_little_memory(stages):
+    """The small target stops the worker after its first part, when it has checked all four million lines."""
+    def peak_with(lines):
+        stages("send", "a", "x")
+        worker = stages.start("receive", "a", "--output-to", "b", "--lines", "--", "sh", "-c",
+                              f"yes abc | head -n {lines}", stderr=subprocess.DEVNULL)
+        wait_until("the first part", lambda: stages.json("queue", "show", "b")["ready"] == 5)
+        status = Path(f"/proc/{worker.pid}/status").read_text()
+        worker.kill()
+        worker.wait(TIMEOUT)
+        stages("receive", "b", "--drain")
+        return int(re.search(r"VmHWM:\s*(\d+)", status)[1]) << 10
+
+    stages("queue", "set", "a", "--visibility-timeout", "1h")
+    stages("queue", "set", "b", "--max-messages", "5")
+    assert peak_with(4_000_000) - peak_with(10) < 150 << 20
 
 
 def test_a_repeat_stores_no_row_twice_and_a_small_queue_takes_all(stages):

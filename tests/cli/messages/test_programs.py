@@ -2,8 +2,10 @@
 
 import hashlib
 import itertools
+import json
 import os
 import pty
+import signal
 import socket
 import subprocess
 import sys
@@ -128,9 +130,10 @@ def test_ordinary_programs(queue, url, program, mode, outcome):
 
 
 @pytest.mark.parametrize("body, options, gets", [
-    (b"line", [], b"line\n"), (b"line", ["--exact"], b"line"), (b"line\n", [], b"line\n"), (b"a\nb", [], b"a\nb"),
+    (b"line", [], b"line\n"), (b"line", ["--exact"], b"line"), (b"line\n", [], b"line\n"), (b"a\nb", [], b"a\nb\n"),
+    (b"a\nb", ["--exact"], b"a\nb"),
     (b"\xff\xd8", [], b"\xff\xd8"), (b"a\0b", [], b"a\0b"), (b"bGluZQ==", ["--base64"], b"line")])
-def test_only_a_line_of_text_gets_a_newline(queue, body, options, gets):
+def test_only_text_gets_a_newline(queue, body, options, gets):
     queue("send", "--exact", stdin=body)
     assert queue("receive", *options, "--", "cat", stdin=b"").stdout == gets
 
@@ -149,9 +152,41 @@ def test_a_partly_read_event_fails(queue):
     assert queue.fill().drain("--lambda-event", "--", *sh("dd bs=1 count=9 >/dev/null")) == FAILS
 
 
-def test_a_batch_in_a_memory_file_counts_as_read_and_is_not_cut_by_large_answers(queue):
-    line = "x" * 900_000 + "\n"
-    assert queue.fill(line * 12).drain("--batch-size=1000", "--", *sh("wc -l < /dev/stdin")) == ("12\n", 0, 0)
+def test_a_body_that_no_pipe_holds_runs_alone_and_counts_as_read(queue):
+    line = "x" * (1 << 20) + "\n"
+    assert queue.fill(line * 2).drain("--batch-size=1000", "--", *sh("wc -l < /dev/stdin")) == ("1\n1\n", 0, 0)
+
+
+def test_a_batch_of_lines_ends_at_what_a_pipe_holds(queue):
+    queue.fill(("x" * 3000 + "\n") * 500)
+    assert queue.drain("--batch-size=1000", "--", "true") == ("", 2, 500)
+    assert queue.drain("--batch-size=1000", "--", "wc", "-l") == ("349\n151\n", 0, 0)
+
+
+@pytest.mark.parametrize("status", [0, 1])
+@pytest.mark.parametrize("number", ["Ctrl-C", signal.SIGINT, signal.SIGTERM])
+def test_only_ctrl_c_releases_a_job_that_exits_with_0(queue, number, status):
+    terminal, ours = pty.openpty()
+    script = f"trap 'exit {status}' INT; touch begun; until [ -e go ]; do sleep 0.05; done; exit {status}"
+    worker = queue.fill("1\n").cmq.spawn(
+        "sh", "-c", 'exec 3<>"$0" && exec "$@"', os.ttyname(ours), queue.cmq.binary, "receive", queue.name, "--follow",
+        "--", *sh(script), cwd=queue.folder, start_new_session=True,
+        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
+    wait_until("the job", (queue.folder / "begun").exists)
+    if number == "Ctrl-C":
+        os.write(terminal, b"\x03")
+    else:
+        worker.send_signal(number)
+        (queue.folder / "go").touch()
+    assert worker.wait(TIMEOUT) == 130
+    is_done = number != "Ctrl-C" and status == 0
+    assert queue("queue peek", "-o", "template={phase} {receives}").stdout == ("" if is_done else "ready 0\n")
+
+
+@pytest.mark.parametrize("response, outcome", [('{"batchItemFailures": []}', (1, 3)), ('{"statusCode": 200}', (0, 0))])
+def test_a_response_that_is_encoded_twice_cannot_hide_failures(queue, response, outcome):
+    program = [*sh('cat >/dev/null; printf "%s\\n" "$1"'), json.dumps(response)]
+    assert queue.fill().drain("--lambda-event", "--", *program)[1:] == outcome
 
 
 @pytest.mark.parametrize("row, outcome", [

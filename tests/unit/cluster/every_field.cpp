@@ -44,6 +44,14 @@ struct support::Fields<broker::EditMessage> {
     }
 };
 
+template <>
+struct support::Fields<broker::CancelledHandles> {
+    static auto of(auto& cancelled) {
+        auto& [handles, holders] = cancelled;
+        return std::tie(handles);
+    }
+};
+
 namespace {
 
 using support::printed;

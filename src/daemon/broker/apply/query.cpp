@@ -703,6 +703,8 @@ Outcome on(Core& core, Namespace space, Stamp now, const CheckCancelled& questio
         const auto handle = question.handles[at];
         if (was_cancelled(queue, {question.ids[at]}, handle, now))
             cancelled.handles.push_back(std::to_string(handle));
+        if (const auto* held = find_leased(queue, handle, now))
+            cancelled.holders.push_back(held->holder);
     }
     return cancelled;
 }

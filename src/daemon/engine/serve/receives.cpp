@@ -144,13 +144,16 @@ Continuation Receives::marking_consumers(Continuation done) const {
     };
 }
 
-Continuation Receives::naming_consumers(const broker::Query& query, Continuation done) const {
+Continuation Receives::naming_consumers(const broker::Query& query, Continuation done) {
     const auto queue = group_.state.find(query.space, broker::demand_of(query).target);
     return [this, id = queue.value_or(broker::QueueId{}),
             done = std::move(done)](broker::Answer answer) {
         if (!answer.outcome) return done(std::move(answer));
         if (auto* page = std::get_if<broker::Peeked>(&*answer.outcome))
             table_.name_holders(id, *page);
+        if (const auto* checked = std::get_if<broker::CancelledHandles>(&*answer.outcome))
+            for (const auto holder : checked->holders)
+                table_.note(id, holder, ConsumerTable::Holding::unchanged, group_.clock.wall());
         if (auto* list = std::get_if<broker::ConsumerList>(&*answer.outcome)) {
             table_.complete(id, *list, waiting_, group_.clock.wall());
             auto in_flight = list->unattributed;
@@ -438,6 +441,7 @@ std::optional<Steady> Receives::next_deadline() const {
 void Receives::lose_lead() {
     for (auto& waiter : waiting_.take_all()) commands_.hold(std::move(waiter));
     waiting_.promise_nothing();
+    table_ = {};  // If this node leads again, the old times would make live workers seem gone.
 }
 
 void Receives::stop() {

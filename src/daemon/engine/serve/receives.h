@@ -46,8 +46,9 @@ public:
     /// For an answer to broker::DescribeActivity: makes ready messages work if they have a
     /// consumer.
     Continuation marking_consumers(Continuation done) const;
-    /// Adds who the consumers are to the answer to `query`, if it has any.
-    Continuation naming_consumers(const broker::Query& query, Continuation done) const;
+    /// Adds who the consumers are to the answer to `query`, if it has any. A check for cancels
+    /// counts as a request of the consumers whose leases it names.
+    Continuation naming_consumers(const broker::Query& query, Continuation done);
     /// Returns broker::Receive::holder for a receive that is about to be applied.
     broker::ConsumerId holder_for(const Waiter& waiter);
     /// For an answer to broker::CollectFacts: adds parked receives and damaged messages.

@@ -4,9 +4,11 @@
 #include <bit>
 #include <optional>
 #include <ranges>
+#include <tuple>
 #include <utility>
 
 #include "api/attributes.h"
+#include "api/liveness.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/outcome_text.h"
@@ -43,12 +45,35 @@ std::string obstacle_to_delivery(client::Client& client, const std::string& name
     return "no worker is receiving from " + in_quotes(name);
 }
 
-std::string running_text(const client::RunningJob& job, const std::string& queue) {
+broker::Liveness liveness_of_holder(client::Client& client, const std::string& queue,
+                                    const client::RunningJob& job) {
+    if (!job.holder || !broker::is_cmq_worker(job.holder->label)) return broker::Liveness::unknown;
+    const auto list = client.admin().consumers(queue);
+    if (!list) return broker::Liveness::unknown;
+    // The port is left out, since a worker has several connections.
+    const auto identity = [](const broker::ConsumerView& one) {
+        return std::tuple(one.label.program, one.label.name, one.key,
+                          one.address.substr(0, one.address.rfind(':')));
+    };
+    const auto found = std::ranges::find(list->consumers, identity(*job.holder), identity);
+    if (found == list->consumers.end()) return broker::Liveness::unknown;
+    return broker::liveness_of(*found, client.broker_time());
+}
+
+/// Advises a cancel only if the worker lives. Otherwise the job may be healthy, and would be lost.
+std::string running_text(const client::RunningJob& job, const std::string& queue,
+                         broker::Liveness worker) {
     constexpr std::size_t input_width = 80;
     auto text = "the longest-running job is " + job.id;
     if (job.input) text += " (" + shortened(printable(*job.input), input_width) + ')';
     if (job.in_flight_for) text += ", for " + to_text(*job.in_flight_for);
     if (job.holder) text += " on " + printable(holder_text(*job.holder, Format::table));
+    if (worker != broker::Liveness::alive) {
+        text += worker == broker::Liveness::gone ? "; that worker is gone, so"
+                                                 : "; if its consumer is gone,";
+        return text + " the job is released " +
+               (job.lease_end ? "at " + to_rfc3339(*job.lease_end) : "by its visibility timeout");
+    }
     if (broker::subscription_in(queue)) return text;
     return text + "; to stop it: cmq cancel --running " + queue + ' ' + job.id;
 }
@@ -84,8 +109,10 @@ StallCause cause_of_stall(client::Client& client, const std::string& name) {
     if (!job) return {obstacle, obstacle};
     const auto seconds = job->in_flight_for.value_or(std::chrono::seconds{0}).count();
     const auto doublings = std::bit_width(static_cast<std::uint64_t>(seconds));
-    return {(obstacle.empty() ? "" : obstacle + "; ") + running_text(*job, name),
-            obstacle + ' ' + job->id + ' ' + std::to_string(doublings)};
+    const auto worker = liveness_of_holder(client, name, *job);
+    return {(obstacle.empty() ? "" : obstacle + "; ") + running_text(*job, name, worker),
+            obstacle + ' ' + job->id + ' ' + std::to_string(doublings) + ' ' +
+                std::to_string(static_cast<int>(worker))};
 }
 
 namespace {

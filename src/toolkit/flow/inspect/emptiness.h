@@ -35,7 +35,7 @@ inline constexpr std::chrono::seconds stall_time{5};
 struct StallCause {
     std::string text{};  // empty if no cause is found or access is denied
     /// Changes when the cause is worth printing again. For a job that keeps running, that is each
-    /// time that its duration has doubled.
+    /// time that its duration has doubled, and when its worker's liveness changes.
     std::string identity{};
 };
 

@@ -61,12 +61,12 @@ std::map<std::string, std::string> variables_of_batch(const std::string& queue,
     return {{"CMQ_QUEUE", queue}, {"CMQ_MESSAGE_ID", first.id}};
 }
 
-/// Returns whether `body` gets a newline on standard input. `cmq send` takes it from a single line,
-/// and a shell's `read` fails without it.
+/// Returns whether `body` gets a newline on standard input. A shell's `read` fails for a last line
+/// that has none.
 bool lacks_newline(const JobOptions& options, const std::string& body) {
-    if (options.rules.batch_size) return !body.ends_with('\n');
-    return !options.rules.is_exact && options.coding == Coding::none &&
-           body.find('\n') == body.npos && is_plain_text(body);
+    if (body.ends_with('\n')) return false;
+    if (options.rules.batch_size) return true;
+    return !options.rules.is_exact && options.coding == Coding::none && is_plain_text(body);
 }
 
 Result<std::string> decoded_body(Coding coding, const client::Message& message) {
@@ -111,7 +111,7 @@ private:
                                               const client::Message& message);
     Result<std::optional<JobFailure>> invoke(ChildOptions child, const client::Message& message);
     std::optional<JobFailure> await(Child& child, const client::Message& message);
-    JobFailure failure_of(const ChildEnd& end) const;
+    std::optional<JobFailure> failure_of(const ChildEnd& end) const;
     JobFailure stop(Child& child, JobFailure failure) const;
 
     const JobOptions& options_;
@@ -356,8 +356,7 @@ std::optional<JobFailure> JobRunner::await(Child& child, const client::Message& 
         run_.report.status = end->status();
         run_.report.is_open = end->is_output_open;
         input_read_ = end->input_read;
-        if (!end->is_output_open || !is_stored(message, *end))
-            return end->is_good() ? std::nullopt : std::optional(failure_of(*end));
+        if (!end->is_output_open || !is_stored(message, *end)) return failure_of(*end);
         if (environment_.interrupt.wait_for({})) {
             JobFailure failure{"output not ended", "its standard output was still open",
                                JobFailure::Kind::uncounted};
@@ -375,9 +374,15 @@ std::optional<JobFailure> JobRunner::await(Child& child, const client::Message& 
     return stop(child, {"timeout after " + time, options_.words[0] + " timed out after " + time});
 }
 
-/// Nothing tells whether our stop signal also reached the program, which may catch it and exit with
-/// any status. So no failure after that signal counts.
-JobFailure JobRunner::failure_of(const ChildEnd& end) const {
+/// Our stop signal may also have reached the program, which can catch it and exit with any status.
+/// So no failure after that signal counts. Ctrl-C has certainly reached it, so no success counts
+/// either: bash can outlive the tool that Ctrl-C has ended, and then exit with 0.
+std::optional<JobFailure> JobRunner::failure_of(const ChildEnd& end) const {
+    if (end.is_good()) {
+        if (!environment_.interrupt.is_ctrl_c()) return {};
+        return JobFailure{"interrupted", options_.words[0] + " was interrupted by Ctrl-C",
+                          JobFailure::Kind::uncounted};
+    }
     JobFailure failure{end.reason(), options_.words[0] + ' ' + end.text()};
     if (end.how == ChildEnd::How::exited && end.number == options_.rules.dead_letter_exit &&
         !has_several_bodies_) {

@@ -50,7 +50,7 @@ struct JobRules {
     std::string output_to{};      // the queue that gets each job's output; empty: none
     std::filesystem::path log{};  // the file that gets a JSON line for each job; empty: none
     Placeholders placeholders{};  // how the message body fills {} and the like in arguments
-    /// A single line gets no newline as input, and keeps its newline as output for `output_to`.
+    /// Text gets no newline as input, and a single line keeps its own as output for `output_to`.
     bool is_exact = false;
     /// A message is deleted only after its output was read from cmq's stdout, which is a pipe or a
     /// socket. The program then prints through a pipe of cmq's, which notices a failed write.

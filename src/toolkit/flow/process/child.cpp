@@ -14,7 +14,9 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <bit>
 #include <cerrno>
+#include <climits>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
@@ -348,6 +350,16 @@ Result<pid_t> start_program(std::vector<std::string> words,
         return fail(Code::invalid, "cannot run " + words[0] + ": " + std::strerror(reason));
     errno = reason;
     return cannot("run " + words[0]);
+}
+
+/// By default, Linux allows a user 1 MiB in a pipe and 64 MiB in all. We take half of the latter.
+std::size_t pipe_bytes_max(std::uint32_t programs) {
+    const auto ends = open_pipe();
+    auto size = static_cast<int>(std::bit_floor((32U << 20U) / std::max(programs, 32U)));
+    while (ends && size > PIPE_BUF && ::fcntl(ends->writing.get(), F_GETPIPE_SZ) < size &&
+           ::fcntl(ends->writing.get(), F_SETPIPE_SZ, size) < size)
+        size /= 2;
+    return static_cast<std::size_t>(size);
 }
 
 int ChildEnd::status() const {

@@ -4,6 +4,7 @@
 #include <sys/types.h>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -32,6 +33,9 @@ std::string own_program();
 Result<pid_t> start_program(std::vector<std::string> words,
                             const std::map<std::string, std::string>& variables,
                             const std::function<bool()>& prepare);
+
+/// Returns how many bytes of input a pipe holds for each of `programs` that run at the same time.
+std::size_t pipe_bytes_max(std::uint32_t programs);
 
 /// How much of ChildOptions::input was read, apart from a last newline. Input that no pipe can hold
 /// counts as read: it is in a file, whose offset a reader of /dev/stdin does not move.

@@ -1,18 +1,15 @@
 // Changes State::cancels: a worker asks the broker whether its running jobs were cancelled. Only
 // that answer ends a program. A message that is gone, or a lost lease, does not: the program may
-// have deleted its own message.
+// have deleted its own message. The question also shows that the worker lives (api/liveness.h), so
+// it is asked during a batch, too, although no cancel ends a batch.
 #include <algorithm>
 #include <ranges>
 #include <utility>
 
+#include "api/liveness.h"
 #include "flow/receive/transitions.h"
 
 namespace cmq::cmd::receiving {
-namespace {
-
-constexpr std::chrono::seconds between_checks{5};
-
-}  // namespace
 
 void watch_run(State& state, Key key) { state.cancels.watched[key] = state.now.steady; }
 
@@ -26,7 +23,7 @@ void check_cancels(State& state) {
     auto& cancels = state.cancels;
     if (cancels.watched.empty()) return;
     const auto oldest = std::ranges::min(std::views::values(cancels.watched));
-    const auto due = std::max<Steady>(cancels.next_check, oldest + between_checks);
+    const auto due = std::max<Steady>(cancels.next_check, oldest + broker::cancel_check_interval);
     if (state.now.steady < due) return wake_at(state, due);
     CheckCancelled task{.asked = state.now.steady};
     for (const auto key : std::views::keys(cancels.watched)) {
@@ -39,7 +36,7 @@ void check_cancels(State& state) {
 
 void on(State& state, CancelsChecked&& answer) {
     auto& cancels = state.cancels;
-    cancels.next_check = answer.task.asked + between_checks;
+    cancels.next_check = answer.task.asked + broker::cancel_check_interval;
     if (!answer.handles) return;  // The next check asks again.
     for (const auto key : std::views::keys(cancels.watched))
         if (std::ranges::count(*answer.handles, state.table.at(key).message->handle) > 0)

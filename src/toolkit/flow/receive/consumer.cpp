@@ -103,8 +103,11 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     if (rules.batch_size) {
         parts.rules.obstacle_to_sharing =
             std::bind_front(obstacle_to_sharing, rules, options_.coding);
-        // The first is the limit of xargs.
-        parts.rules.run_bytes_max = rules.body_as_argument ? 128U << 10U : 16U << 20U;
+        // Arguments have the limit of xargs. Lines, with their newlines, must fit a pipe, as only a
+        // pipe shows whether the program has read them.
+        parts.rules.run_bytes_max = rules.body_as_argument
+                                        ? std::size_t{128} << 10U
+                                        : pipe_bytes_max(options_.parallel) - parts.rules.batch;
     }
     parts.rules.worker_id = options_.broker.signer.worker_id;
     parts.rules.lambda = rules.lambda;

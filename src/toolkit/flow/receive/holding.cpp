@@ -267,7 +267,7 @@ void hand_over(State& state, std::uint32_t slot) {
         start.keys.push_back(its.waiting[at]);
         start.messages.emplace_back(held.message);
     }
-    if (runs && count == 1) watch_run(state, start.keys.front());
+    if (runs && count > 0) watch_run(state, start.keys.front());
     for (const auto key : start.keys) {
         auto& held = state.table.at(key);
         set_phase(state, held, Phase::working);

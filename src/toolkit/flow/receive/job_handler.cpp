@@ -20,8 +20,8 @@ Answered::Answer JobHandler::start(Start task) {
     auto* own = options_.own_timeouts;
     if (own != nullptr)
         for (const auto& message : messages) own->watch(message);
-    options_.job.is_cancelled = [this, key = task.keys.front()] {
-        return shell_.is_job_cancelled(key);
+    options_.job.is_cancelled = [this, key = task.keys.front(), is_alone = task.keys.size() == 1] {
+        return is_alone && shell_.is_job_cancelled(key);
     };
     const auto started = environment_.scheduler.wall();
     JobEnded answer{std::move(task),
@@ -66,7 +66,7 @@ void JobHandler::await_reader(JobRun& run) {
         reader_->is_late() ? fail(Code::timed_out, reader_too_slow) : stream_closed("output");
 }
 
-/// Sends the parts in order. Nothing is sent if a line is too large.
+/// Sends the parts in order. Nothing is sent if a line is refused.
 Status JobHandler::send_output(Key key, const client::Message& job, const client::RunReport& run) {
     const auto& rules = options_.job.rules;
     const auto& target = rules.output_to;
@@ -74,26 +74,25 @@ Status JobHandler::send_output(Key key, const client::Message& job, const client
         return fail(Code::invalid,
                     rules.sends_lines ? "it is larger than 16 MiB" : "it is larger than 1 MiB");
     const auto activity = "send to " + in_quotes(target);
-    const StageOutput output(options_.job.queue, job, run.output, rules);
+    StageOutput output(options_.job.queue, job, run.output, rules);
     broker::Attributes limits;
     limits.max_messages = 1;
-    if (rules.sends_lines && !output.bodies().empty()) {
+    if (rules.sends_lines && output.has_more()) {
         const auto read_limits = [&]() -> Status {
             limits = CMQ_TRY(client_.queue(target)).attributes;
             return {};
         };
         CMQ_TRY(shell_.while_leased(key, activity, read_limits));
-        CMQ_TRY(output.check_sizes(limits.max_message_bytes));
+        CMQ_TRY(output.check_lines(limits.max_message_bytes));
     }
-    for (std::size_t first = 0; first < output.bodies().size();) {
-        const auto part = output.part_from(first, limits.max_messages);
+    while (output.has_more()) {
+        const auto part = output.take_part(limits.max_messages);
         const auto call = CMQ_TRY(client::sending(target, part.bodies, part.options));
         const auto send = [&]() -> Status {
             CMQ_TRY(client_.put(call, client::Calls::settling));
             return {};
         };
         CMQ_TRY(shell_.while_leased(key, activity, send));
-        first += part.bodies.size();
     }
     return {};
 }

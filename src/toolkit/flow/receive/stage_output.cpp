@@ -8,6 +8,7 @@
 #include "api/message.h"
 #include "base/hash.h"
 #include "base/text.h"
+#include "base/text_input.h"
 #include "cli/input.h"
 #include "flow/receive/tally.h"
 #include "wire/form_content.h"
@@ -25,62 +26,75 @@ client::MessageAttributes attributes_to_keep(client::MessageAttributes attribute
     return attributes;
 }
 
-std::vector<std::string> bodies_of(const std::string& output, const JobRules& rules) {
-    std::vector<std::string> bodies;
-    if (rules.sends_lines) {
-        for (auto line : split(output, '\n')) {
-            if (line.ends_with('\r')) line.remove_suffix(1);
-            if (!trimmed(line).empty()) bodies.emplace_back(line);
-        }
-        return bodies;
+/// Removes the next line that is not blank from `rest`, and returns it; empty if there is none.
+std::string_view take_output_line(std::string_view& rest) {
+    while (!rest.empty()) {
+        auto line = rest.substr(0, rest.find('\n'));
+        rest.remove_prefix(std::min(rest.size(), line.size() + 1));
+        if (line.ends_with('\r')) line.remove_suffix(1);
+        if (!trimmed(line).empty()) return line;
     }
-    // A single line of text loses its line end, as in `cmq send`.
-    auto body = rules.is_exact || !is_plain_text(output) ? output : body_of_text(output);
-    if (!body.empty()) bodies.push_back(std::move(body));
-    return bodies;
+    return {};
 }
 
 }  // namespace
 
 StageOutput::StageOutput(const std::string& queue, const client::Message& job,
                          const std::string& output, const JobRules& rules)
-    : bodies_(bodies_of(output, rules)), options_{.group = job.group, .priority = job.priority} {
-    if (bodies_.empty()) return;
+    : options_{.group = job.group, .priority = job.priority} {
+    if (rules.sends_lines) {
+        lines_ = rest_ = output;
+        next_ = take_output_line(rest_);
+    } else {
+        // A single line of text loses its line end, as in `cmq send`.
+        next_ = rules.is_exact || !is_plain_text(output) ? output : body_of_text(output);
+    }
+    if (!has_more()) return;
     options_.attributes = attributes_to_keep(job.attributes);
     const auto rewound = job.attempt.rewound_receives;
     auto all = queue + ' ' + receiving::identity_of(job) + ' ' + to_rfc3339(job.first_received) +
                (rewound > 0 ? '/' + std::to_string(rewound) : "") + ' ' +
-               (rules.sends_lines ? output : bodies_.front());
+               (rules.sends_lines ? output : next_);
     // The broker refuses an id that comes again with other attributes, as from an older worker.
     for (const auto& [name, value] : options_.attributes)
         all.append(1, '\0').append(name).append(1, '=').append(value);
     options_.dedup_id = hex_sha256(all);
 }
 
-Status StageOutput::check_sizes(std::int64_t bytes_max) const {
+/// A line that is not text would reach the next stage without a newline, where `read` skips it.
+Status StageOutput::check_lines(std::int64_t bytes_max) const {
     const auto beside = client::counted_bytes_of(options_.attributes);
-    for (const auto& body : bodies_)
-        if (std::cmp_greater(body.size() + beside, bytes_max))
-            return fail(Code::invalid, "a line has " + counted(body.size() + beside, "byte") +
-                                           " with the attributes, but the queue's "
-                                           "--max-message-size is " +
-                                           std::to_string(bytes_max));
+    for (auto rest = lines_; !rest.empty();) {
+        const auto line = take_output_line(rest);
+        const auto refusal = [&](const std::string& reason) {
+            const auto number = 1 + std::count(lines_.data(), line.data(), '\n');
+            return fail(Code::invalid, "line " + std::to_string(number) + reason);
+        };
+        if (line.empty()) break;
+        if (!is_utf8(line)) return refusal(": " + std::string(not_utf8_message()));
+        if (line.find('\0') != line.npos) return refusal(" has a NUL byte");
+        if (std::cmp_greater(line.size() + beside, bytes_max))
+            return refusal(" has " + counted(line.size() + beside, "byte") +
+                           " with the attributes, but the queue's --max-message-size is " +
+                           std::to_string(bytes_max));
+    }
     return {};
 }
 
-StageOutput::Part StageOutput::part_from(std::size_t first, std::int64_t count_max) const {
-    const auto rest = std::span(bodies_).subspan(first);
-    const auto most =
-        std::min<std::size_t>(rest.size(), std::min(count_max, broker::long_batch.most));
-    std::size_t count = 1;
-    for (auto bytes = rest[0].size(); count < most; ++count) {
-        bytes += rest[count].size();
-        if (std::cmp_greater(bytes, broker::batch_bytes_max)) break;
-    }
-    Part part{rest.first(count), options_};
-    if (count < bodies_.size())
-        part.options.dedup_id = hex_sha256(options_.dedup_id + ' ' + std::to_string(first) + ' ' +
-                                           std::to_string(count));
+StageOutput::Part StageOutput::take_part(std::int64_t count_max) {
+    const auto most = std::min(count_max, broker::long_batch.most);
+    Part part{{}, options_};
+    std::size_t bytes = 0;
+    do {
+        bytes += next_.size();
+        part.bodies.push_back(std::move(next_));
+        next_ = take_output_line(rest_);
+    } while (has_more() && std::cmp_less(part.bodies.size(), most) &&
+             std::cmp_less_equal(bytes + next_.size(), broker::batch_bytes_max));
+    if (taken_ > 0 || has_more())
+        part.options.dedup_id = hex_sha256(options_.dedup_id + ' ' + std::to_string(taken_) + ' ' +
+                                           std::to_string(part.bodies.size()));
+    taken_ += part.bodies.size();
     return part;
 }
 

@@ -7,8 +7,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -21,24 +21,27 @@ class StageOutput {
 public:
     /// What one request sends.
     struct Part {
-        std::span<const std::string> bodies;
+        std::vector<std::string> bodies;
         client::SendOptions options;
     };
 
-    /// `job` is from `queue`, and has printed `output`.
+    /// `job` is from `queue`, and has printed `output`, which must outlive this object. The bodies
+    /// are the whole output, or its lines that are not blank. An empty output gives none.
     StageOutput(const std::string& queue, const client::Message& job, const std::string& output,
                 const JobRules& rules);
 
-    /// Returns the whole output, or its lines that are not blank. An empty output gives none.
-    const std::vector<std::string>& bodies() const { return bodies_; }
-    /// Fails with `invalid` if a message would have more than `bytes_max`.
-    Status check_sizes(std::int64_t bytes_max) const;
-    /// Returns the part that begins with body `first`, from 0, and has at most `count_max` bodies.
-    Part part_from(std::size_t first, std::int64_t count_max) const;
+    /// Fails with `invalid` if a line is not text, or its message would have more than `bytes_max`.
+    Status check_lines(std::int64_t bytes_max) const;
+    bool has_more() const { return !next_.empty(); }
+    /// Returns the next part, which has from one to `count_max` bodies.
+    Part take_part(std::int64_t count_max);
 
 private:
-    std::vector<std::string> bodies_;
-    client::SendOptions options_;  // Its deduplication id is that of the whole output.
+    // Lines are split off as they are sent, since millions of short strings take much memory.
+    std::string_view lines_, rest_;  // all lines, and those after `next_`
+    std::string next_;               // the next body; empty: none is left
+    std::size_t taken_ = 0;          // how many bodies the parts so far have had
+    client::SendOptions options_;    // Its deduplication id is that of the whole output.
 };
 
 }  // namespace cmq::cmd

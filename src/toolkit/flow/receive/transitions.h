@@ -156,7 +156,7 @@ std::size_t form_run(State& state, std::uint32_t slot);
 void end_serial(State& state);
 
 // cancels.cpp: Cancels
-/// Begins and ends the time in which a cancel of the message `key` ends its run.
+/// Begins and ends the time in which the worker asks about the run whose first message is `key`.
 void watch_run(State& state, Key key);
 void unwatch_run(State& state, Key key);
 /// Asks the broker about the watched runs, if that is due.

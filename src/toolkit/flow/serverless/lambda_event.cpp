@@ -164,6 +164,10 @@ Result<std::set<std::string>> failed_items_in(std::string_view output,
     const auto response = amazon::Json::parse(output.substr(*start), nullptr, false);
     if (response.is_array() && runtime != Runtime::lambda)
         return fail(Code::invalid, "is a list instead of an object");
+    if (response.is_string() && response.get_ref<const std::string&>().find(list) != output.npos)
+        return fail(Code::invalid,
+                    "is encoded as JSON twice, which hides its batchItemFailures; let the handler "
+                    "return an object instead of a string");
     // A log line in JSON after the response would hide its failures, and they would be deleted.
     if (!response.contains(list) && output.substr(0, *start).find(list) != output.npos)
         return fail(Code::invalid, "must be the last thing that it prints");
