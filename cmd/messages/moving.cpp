@@ -51,7 +51,7 @@ struct QueueRedrive final : Command {
         arguments.about(
             "A pending transaction also becomes a dead letter if no producer commits it or rolls "
             "it back when the broker asks. It was never committed, so it stays "
-            "unless --id names it.");
+            "unless --id names it. If the command skips one, it exits with 10.");
         arguments.about(
             "With --id or --match, only the selected dead letters move, even if they are in flight "
             "or wait behind others of their group. If an id is not found, the exit status is 3, or "
@@ -115,7 +115,8 @@ struct QueueRedrive final : Command {
                        : "; its own dead letters are in \"" + below + "\": cmq queue redrive " +
                              below + context.namespace_option()),
               redrive_record(queue, all), form);
-        return ended;
+        if (!ended || interrupt.happened()) return ended;
+        return check_none_skipped(all.skipped_transactions, queue);
     }
 
 private:
@@ -155,7 +156,9 @@ private:
         print(context.out, "moved " + counted(all.count, "message") + stayed(context, all),
               redrive_record(queue, all), form);
         if (!result) return tl::unexpected(result.error());
-        return pass.verdict(*result, all.count, context.err);
+        CMQ_TRY(pass.verdict(*result, all.count, context.err));
+        if (environment.interrupt.happened()) return {};
+        return check_none_skipped(all.skipped_transactions, queue);
     }
 
     Status look(Context& context, const SelectionPass& pass, const Form& form) const {

@@ -143,8 +143,8 @@ void Send::describe(Arguments& arguments) {
                      count_within(broker::job_redeliveries));
     arguments
         .flag("--supersede", supersedes,
-              "then cancel the older messages of this --group that nobody has received; needs a "
-              "FIFO queue")
+              "then cancel the older messages of this --group; a running one finishes, but is not "
+              "retried; needs a FIFO queue")
         .excludes({"--lines", "--null", "--ndjson", "--csv", "--dedup-id", "--results", "--ticket",
                    "--halt", "--attempts"});
     result_options.describe(arguments);
@@ -266,20 +266,22 @@ Status Send::supersede(Context& context, Form form) {
     // This question changes nothing, and needs the same right as the cancels.
     const std::array none{client::Receipt{"1", "1"}};
     CMQ_TRY(explain(client, "supersede in", target, client.cancelled_handles(target, none)));
+    const auto format = CMQ_TRY(client.format());
     std::uint64_t newest = 0, next = 0, cancelled = 0;
     CMQ_TRY(put_and_print(context, std::move(form), [&newest](auto, auto ids) {
         newest = parse_digits(ids.back()).value_or(0);
     }));
     CMQ_TRY(look_through(client, target, "undeleted", next, [&](const auto& old) -> Result<bool> {
-        if (old.group != common.group || old.receives > 0 || parse_digits(old.id) >= newest)
-            return true;
-        const auto done = client.cancel_message(target, old.id, {});
+        if (old.group != common.group || parse_digits(old.id) >= newest) return true;
+        const auto done = format >= broker::format_22
+                              ? client.supersede(target, {old.sequence, old.id})
+                              : client.cancel_message(target, old.id, {});
         if (done) ++cancelled;
         if (done || api::is(done.error(), broker::Reason::not_delayed)) return true;
         return fail_in("the message is stored, but an older one still waits", done.error());
     }));
     if (cancelled > 0 && context.reader_of_err() == Reader::terminal)
-        context.err << "cmq: cancelled " << counted(cancelled, "older message") << '\n';
+        context.err << "cmq: superseded " << counted(cancelled, "older message") << '\n';
     return {};
 }
 

@@ -88,8 +88,8 @@ std::vector<Difference> in_full(const client::SubscriptionDetails& subscription)
     return in_full(std::move(settings), if_absent);
 }
 
-/// Spells ${ so that `cmq apply` does not take it for a forgotten variable. A value that has a $
-/// is always in double quotes.
+/// Spells ${ so that `cmq apply` never takes it for a variable. A value that has a $ is always
+/// in double quotes.
 std::string with_escaped_dollars(std::string value) {
     for (auto at = value.find("${"); at != value.npos; at = value.find("${", at))
         value.replace(at, 1, "\\x24");

@@ -111,7 +111,8 @@ struct With final : Command {
             "the same time. A `cmq` worker that the command leaves behind ends with the broker.");
         arguments.about(
             "With --data, --port or --http-port, a context is saved for the broker, as with `cmq "
-            "serve --dev`, so that commands in other terminals can reach the broker.");
+            "serve --dev`, so that commands in other terminals can reach the broker. Without "
+            "--data, it never replaces the context of a stopped broker.");
         arguments.about(
             "The command finds the broker through CMQ_ENDPOINT, CMQ_CA_FILE, CMQ_SECRET_ID and "
             "CMQ_SECRET_KEY, which `cmq` itself reads. CMQ_SECRET_KEY_FILE names a file that "
@@ -379,6 +380,7 @@ struct With final : Command {
                          first.at("secret_key_file").get<std::string>(),
                          "http://127.0.0.1:" + first.at("http").dump()};
         served.data = data.empty() ? brokers.directory() / "1" : data;
+        served.is_temporary = data.empty();
         // The context of a temporary broker ends with its directory.
         if (!data.empty() || port || http_port)
             remember(*store::system_files(), served, true, context.err);

@@ -58,8 +58,9 @@ Result<std::string> write_context(store::Files& files, const Served& served, boo
     bool is_first = false;
     const auto written =
         config::change_contexts(user_file, [&](config::Contexts& contexts) -> Status {
-            name = config::name_for_dev(contexts, served.data, [&files](const fs::path& data) {
-                return is_gone(files, data);
+            name = config::name_for_dev(contexts, served.data, [&](const fs::path& data) {
+                const bool may_restart = files.exists(data / "lock").value_or(true);
+                return !(served.is_temporary && may_restart) && is_gone(files, data);
             });
             const auto* before = contexts.find(name);
             if (before && before->ca_file != access.ca_file) moved_from = before->endpoint;

@@ -26,6 +26,7 @@ struct Served {
     bool has_console = true;
     bool strict_aws = false;
     bool own_user_only = false;
+    bool is_temporary = false;  // Its context ends with it, so it must not replace one that lasts.
 };
 
 /// Whether `file` may be replaced. errors  invalid: another program wrote it.

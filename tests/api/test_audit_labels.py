@@ -65,3 +65,16 @@ def test_the_changes_of_a_key_are_found_by_its_name(cmq: Command, broker: Broker
     assert actions("deploy") == ["CreateKey", "RotateKey", "SetKey", "CreateQueue"]
     assert actions(old["secret_id"]) == ["CreateKey", "RotateKey", "CreateQueue"]
     assert actions("dep") == []
+
+
+def test_the_changes_of_a_deleted_key_are_found_by_its_name(cmq: Command, broker: Broker) -> None:
+    old = cmq.json("key", "create", "--name", "deploy", "--role", "admin")
+    new = cmq.json("key", "rotate", "deploy")
+    for key in old, new:
+        cmq("key", "delete", key["secret_id"], "--yes")
+    broker.stop()
+    broker.start()
+    broker.use()
+    assert cmq("audit", "--target", "DEPLOY", "-o", "template={action} {target}").splitlines() == [
+        f"CreateKey {old['secret_id']}", f"RotateKey {old['secret_id']}",
+        f"DeleteKey {old['secret_id']}", f"DeleteKey {new['secret_id']}"]

@@ -103,6 +103,10 @@ Error error_of(int code, std::string_view message) {
     return error;
 }
 
+bool is_out_of_turn(const Error& error) {
+    return is(error, Row::out_of_range) && says(error.message, "parameter follows ");
+}
+
 std::string kind_of(Error::Subject subject) {
     return subject == Error::Subject::topic ? "topic" : "queue";
 }

@@ -76,6 +76,8 @@ std::span<const ErrorRow> error_table();
 const ErrorRow& error_row(ErrorId id);
 /// Returns whether `error` is the broker's refusal `id`, judged by its error number.
 bool is(const Error& error, ErrorId id);
+/// Returns whether a send was refused only because the send that it follows is not stored.
+bool is_out_of_turn(const Error& error);
 
 std::string kind_of(Error::Subject subject);
 /// Adds the queue or topic that `error` concerns, since a broker's answer does not name it.

@@ -106,7 +106,8 @@
 //         the entries of a batch have their own options; Send::link_id, which its follower uses up
 //         a new target clears a subscription's last error
 //         an audit record keeps the name or description of its key
-//     22  format_22: the same as 21 so far
+//     22  format_22: a message can be superseded, and then gets no further delivery
+//         an audit record keeps the name or description of the key that it is about
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

@@ -118,8 +118,10 @@ struct ReportWanted {
 /// How a delivery relates to the other deliveries of its message since the last rewind.
 struct DeliveryAttempt {
     bool is_redelivery = false;
-    bool is_last = false;          // If the consumer reports a failure, there is no retry.
-    bool follows_timeout = false;  // The previous lease ran out without a word from its consumer.
+    bool is_last = false;  // If the consumer reports a failure, there is no retry.
+    /// The previous lease ran out without a word from its consumer. False while a job has
+    /// redeliveries to spare.
+    bool follows_timeout = false;
     /// The receives before the message's latest rewind. A redelivery does not change the number.
     std::uint32_t rewound_receives = 0;
 };

@@ -84,6 +84,8 @@ struct AuditRecord {
     // The fields below exist since format version 21.
     std::string key_label{};  // the name, or else the description, of `key` or of its parent
     Namespace key_space{};    // the namespace of the key that has this label; not sent in answers
+    /// The label of `target`, if that is a key. Not sent in answers. Since format version 22.
+    std::string target_label{};
     friend bool operator==(const AuditRecord&, const AuditRecord&) = default;
 };
 

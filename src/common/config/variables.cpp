@@ -37,7 +37,7 @@ std::optional<VariableUse> parse_variable_use(std::string_view text) {
 }
 
 /// Whether the `text` that begins with $ is like ${{ env.A }}, ${A:+b} or $NAME.
-bool is_foreign_variable(std::string_view text, Spelling spelling, std::string_view key) {
+bool is_foreign_variable(std::string_view text, const Spelling& spelling, std::string_view key) {
     if (text.starts_with("${{")) return true;
     if (is_body_key(key)) return false;
     if (text.starts_with("${")) return true;
@@ -72,12 +72,14 @@ public:
     }
 
 private:
-    Result<std::string> filled(std::string_view text, Place place, Spelling spelling,
+    Result<std::string> filled(std::string_view text, Place place, const Spelling& spelling,
                                std::string_view key) {
         std::string result;
-        std::size_t copied = 0;
+        std::size_t copied = 0, dollars = 0;
+        const auto& escaped = spelling.escaped_dollars;
         for (auto at = text.find('$'); at != text.npos; at = text.find('$', at + 1)) {
-            if (at < copied) continue;
+            const auto number = dollars++;
+            if (at < copied || (number < escaped.size() && escaped[number])) continue;
             const auto rest = text.substr(at);
             const auto use = rest.starts_with("${") ? parse_variable_use(rest) : std::nullopt;
             const bool is_escaped = text.substr(0, at).ends_with('$');
@@ -85,8 +87,7 @@ private:
                 result += text.substr(copied, at - copied);
                 if (!is_escaped) result += CMQ_TRY(look_up(*use, place));
                 copied = at + (is_escaped ? 1 : use->bytes);
-            } else if (!is_escaped && !spelling.escapes_dollar &&
-                       (use || is_foreign_variable(rest, spelling, key))) {
+            } else if (!is_escaped && (use || is_foreign_variable(rest, spelling, key))) {
                 warn(use, place);
             }
         }

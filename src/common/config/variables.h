@@ -21,7 +21,8 @@ bool is_variable_name(std::string_view name);
 
 /// Replaces each ${NAME} in keys and scalars by its value, and $${NAME} by ${NAME}. It also knows
 /// ${NAME:-default} and ${NAME:?message}, with or without the colon. Without `values` it replaces
-/// nothing. It warns of text that looks like a variable but is not replaced.
+/// nothing. It warns of text that looks like a variable but is not replaced. A $ that is written as
+/// \x24 never begins a variable.
 /// errors  invalid, with file, line and column: a name has no value, two keys become equal, or the
 ///         values add more than file_bytes_max.
 Result<Yaml> with_variables(Yaml root, const VariableValues& values, std::string_view file,

@@ -123,14 +123,26 @@ void restore_final_line_feeds(std::string& scalar, std::string_view source) {
     scalar.append(breaks - 1, '\n');  // the first break only folds the line
 }
 
+/// `written` is a scalar in double quotes, as its file has it.
+std::vector<bool> escaped_dollars_in(std::string_view written) {
+    std::vector<bool> dollars;
+    for (std::size_t at = 0; at < written.size(); ++at) {
+        if (written[at] == '$') dollars.push_back(false);
+        if (written[at] != '\\') continue;
+        const auto code = written.substr(++at);
+        if (code.starts_with("x24") || code.starts_with("u0024") || code.starts_with("U00000024"))
+            dollars.push_back(true);
+    }
+    return dollars;
+}
+
 /// `source` begins where the scalar with this `text` does.
 Spelling spelling_of(std::string_view text, std::string_view source) {
     if (source.starts_with('|') || source.starts_with('>')) return {Spelling::Style::block};
     if (source.starts_with('\'')) return {Spelling::Style::quoted};
     if (source.starts_with('"')) {
         const auto written = source.substr(0, closing_quote(source));
-        return {.style = Spelling::Style::quoted,
-                .escapes_dollar = written.find("\\x24") != written.npos};
+        return {.style = Spelling::Style::quoted, .escaped_dollars = escaped_dollars_in(written)};
     }
     const auto next = source.starts_with(text) ? source.substr(text.size(), 3) : std::string_view();
     return {.precedes_hash = next.starts_with(" #") && next.find_first_not_of(" #\t\n") == 2,

@@ -29,7 +29,8 @@ struct Spelling {
     Style style = Style::plain;
     bool precedes_hash = false;             // as in `order #18`, but not `order # a comment`
     bool follows_exclamation_mark = false;  // YAML reads that as an empty tag
-    bool escapes_dollar = false;            // it has \x24 between double quotes
+    /// For each $ of a scalar in double quotes: whether it is written as an escape, such as \x24.
+    std::vector<bool> escaped_dollars{};
 };
 
 struct Yaml {

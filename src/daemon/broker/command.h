@@ -365,10 +365,14 @@ struct CancelMessage {
     std::optional<std::int64_t> delay{};  // s from now; nothing: delete it
     /// Also deletes a message that was received. Goes without `delay`. Since version 20.
     bool may_be_running = false;
+    /// The sequence of the message, if it is to get no further delivery: it is deleted now, or when
+    /// its lease ends. Goes without `delay` and `may_be_running`. Since version 22.
+    std::optional<std::uint64_t> superseded{};
 
     Traits traits() const {
-        return Traits(may_be_running ? format_20 : topic_format, Repetition::harmful,
-                      Issuer::client, Cost::control, Effect::other, queue, no_payload, Verb::send);
+        const auto format = superseded ? format_22 : may_be_running ? format_20 : topic_format;
+        return Traits(format, Repetition::harmful, Issuer::client, Cost::control, Effect::other,
+                      queue, no_payload, Verb::send);
     }
 };
 /// Commits or rolls back messages that were sent in transactions: they enter the queue, or are

@@ -166,6 +166,7 @@ void binary_fields(auto& visit, MaybeConst<CancelMessage> auto& v) {
     visit(v.queue, v.id);
     visit.padded(v.delay);
     visit.since(format_20, v.may_be_running);
+    visit.since(format_22, v.superseded);
 }
 
 void binary_fields(auto& visit, MaybeConst<EndTransactions> auto& v) {

@@ -310,6 +310,10 @@ Decoded<Call> cancel_message(const Fields& fields, broker::Namespace space) {
     }
     command.may_be_running = CMQ_TRY(truth(fields, "running")).value_or(false);
     if (command.may_be_running && command.delay) return refuse(Row::out_of_range, "delaySeconds");
+    if (const auto supersedes = CMQ_TRY(truth(fields, "supersede")); supersedes.value_or(false)) {
+        CMQ_TRY(fields.required("sequence"));
+        command.superseded = CMQ_TRY(unsigned_or_zero(fields, "sequence"));
+    }
     return call_of(space, broker::Action{command});
 }
 

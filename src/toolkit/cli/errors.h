@@ -122,7 +122,7 @@ Result<T> explain(client::Client& client, std::string_view attempt, const std::s
     return explained(client, attempt, queue, std::move(result).error(), advice);
 }
 
-/// Fails with `partial` if a drain or a copy of `queue` has skipped any uncommitted transaction.
+/// Fails with `partial` if a move or a copy of `queue` has skipped any uncommitted transaction.
 Status check_none_skipped(std::uint64_t transactions, const std::string& queue);
 
 }  // namespace cmq::cmd

@@ -39,7 +39,7 @@ std::string final_outcome_text(const broker::LeaseOutcome& lease) {
     if (outcome == outcomes::waiting_for_room)
         return "stayed because the dead-letter queue " + there + " is full";
     if (outcome == outcomes::failed) return "failed permanently";
-    return outcome == outcomes::cancelled ? "cancelled by --halt or --cancel" : "";
+    return outcome == outcomes::cancelled ? "cancelled by --halt, --cancel or --supersede" : "";
 }
 
 std::string holder_text(const broker::ConsumerView& holder, Format format) {

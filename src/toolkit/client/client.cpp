@@ -282,6 +282,14 @@ Status Client::cancel_running(std::string_view queue, const std::string& id) {
     return decode_done(CMQ_TRY(session_->call("CancelMessage", parameters)));
 }
 
+Status Client::supersede(std::string_view queue, const Selected& message) {
+    auto parameters = of_queue(queue);
+    parameters.emplace_back("msgId", message.id);
+    parameters.emplace_back("sequence", std::to_string(message.sequence));
+    parameters.emplace_back("supersede", "true");
+    return decode_done(CMQ_TRY(session_->call("CancelMessage", parameters)));
+}
+
 Result<std::vector<std::string>> Client::cancelled_handles(std::string_view queue,
                                                            std::span<const Receipt> receipts) {
     std::vector<std::string> all;

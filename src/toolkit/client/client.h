@@ -172,6 +172,9 @@ public:
     /// Deletes a message even if it was received; its consumer learns of it from
     /// `cancelled_handles`.
     Status cancel_running(std::string_view queue, const std::string& id);
+    /// Deletes a message that waits, and one in flight when its lease ends. Needs format 22.
+    /// errors  invalid: the message is gone.
+    Status supersede(std::string_view queue, const Selected& message);
     /// Returns the handles of those `receipts` whose messages `cancel_running` has deleted.
     Result<std::vector<std::string>> cancelled_handles(std::string_view queue,
                                                        std::span<const Receipt> receipts);

@@ -197,20 +197,21 @@ TEST_SUITE("cli") {
         const auto redrive = [&](Words words) {
             words.insert(words.begin(),
                          {"queue", "redrive", "d", "-o", "template={moved} {uncommitted}"});
-            return good(broker, words).out;
+            const auto ran = broker.cmq(words);
+            return ran.out + std::to_string(ran.status);
         };
         for (const auto& words : {Words{}, Words{"--match", "~ ."}}) {
             good(broker, {"send", "q", "failed"});
             broker.cmq({"receive", "q", "--", "false"}).with_status({1});
-            CHECK(redrive({"--dry-run"}) == "1 2\n");
-            CHECK(redrive(words) == "1 2\n");
+            CHECK(redrive({"--dry-run"}) == "1 2\n0");
+            CHECK(redrive(words) == "1 2\n10");
             CHECK(good(broker, {"receive", "q", "--drain"}).out == "failed\n");
         }
-        CHECK(has(good(broker, {"queue", "redrive", "d"}).out, "2 uncommitted"));
+        CHECK(has(broker.cmq({"queue", "redrive", "d"}).out, "2 uncommitted"));
         good(broker, {"send", "d", "direct"});
         CHECK(broker.cmq({"queue", "drain", "d", "q"}).status == 10);
         CHECK(good(broker, {"receive", "q", "--drain"}).out == "direct\n");
-        CHECK(redrive({"--id", ids.substr(0, ids.find('\n'))}) == "1 0\n");
+        CHECK(redrive({"--id", ids.substr(0, ids.find('\n'))}) == "1 0\n0");
         CHECK(good(broker, {"receive", "q", "--drain"}).out == "1\n");
     }
 

@@ -53,3 +53,11 @@ def test_an_export_marks_it_and_an_import_then_stores_nothing(cmq):
     del lines[1]["uncommitted"]
     cmq("import", "aside", stdin="".join(json.dumps(line) + "\n" for line in lines))
     assert cmq("receive", "aside", "--drain") == "before\nundecided\nafter\n"
+
+
+@pytest.mark.parametrize("selection", [[], ["--match", "~ ."]])
+def test_a_redrive_that_skips_it_is_partial(cmq, dead, selection):
+    cmq("queue", "redrive", "dead", "--dry-run", *selection)
+    assert cmq.json("queue", "redrive", "dead", *selection, statuses=[10])["uncommitted"] == 1
+    cmq("queue", "redrive", "dead", "--id", dead)
+    cmq("queue", "redrive", "dead", *selection)

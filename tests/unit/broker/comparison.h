@@ -498,6 +498,9 @@ private:
             some.push_back({Sequence{message.sequence}, message.id});
         }
         if (kind == 1) return RedriveSelected{name, some};
+        if (kind == 2 && some.size() % 2 == 0 && state_->format() >= format_22 &&
+            name != std::string_view(model_backlog))
+            return CancelMessage{name, some.back().id, {}, false, some.back().sequence.value};
         if (kind == 2) return DeleteSelected{name, some, random_.below(3) == 0};
         if (some.size() >= 7)
             return ReleaseSelected{

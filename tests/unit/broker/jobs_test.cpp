@@ -151,6 +151,32 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.consume(200) == 159);
     }
 
+    SCENARIO("a superseded message ends with its lease, and is never a dead letter") {
+        JobQueue broker({.visibility_timeout = 30, .max_receives = 1, .dead_letters = "dead"});
+        broker.send_jobs(1);
+        const auto running = broker.take(1).at(0);
+        const auto handle = running.handle.value;
+        REQUIRE(broker.apply(CancelMessage{"q", running.id, {}, false, running.sequence}));
+        CHECK(broker.counts().finished == 0);
+        std::uint64_t cancelled = 1;
+        WHEN("it fails") { REQUIRE(broker.change(handle, 0)); }
+        WHEN("it fails for good") {
+            ChangeVisibility change{"q", handle};
+            change.dead_letter = true;
+            REQUIRE(broker.apply(change));
+        }
+        WHEN("it is given back") { REQUIRE(broker.apply(Unreceive{"q", {handle}})); }
+        WHEN("its lease expires") { broker.now += 31s; }
+        WHEN("it succeeds") {
+            REQUIRE(broker.apply(DeleteMessages{"q", {handle}}));
+            cancelled = 0;
+        }
+        CHECK(refused(broker.apply(Receive{"q"})) == Reason::no_message);
+        CHECK(refused(broker.apply(Receive{"dead"})) == Reason::no_message);
+        CHECK(broker.counts().finished == 1);
+        CHECK(broker.counts().cancelled == cancelled);
+    }
+
     SCENARIO("a cancel reaches every earlier delivery of a running job, and not its retry") {
         JobQueue broker({.visibility_timeout = 30, .max_receives = 5, .dead_letters = "dead"});
         broker.send_jobs(1);

@@ -110,7 +110,9 @@ inline auto logged(Settle& v) {
     return std::tie(v.queue, v.delivered, v.untried, v.failed, v.retry_after, v.failure, v.anew,
                     v.reason);
 }
-inline auto logged(CancelMessage& v) { return std::tie(v.queue, v.id, v.delay, v.may_be_running); }
+inline auto logged(CancelMessage& v) {
+    return std::tie(v.queue, v.id, v.delay, v.may_be_running, v.superseded);
+}
 inline auto logged(MoveMessages& v) {
     return std::tie(v.queue, v.to, v.from, v.count, v.targets, v.concludes, v.allows_oversize,
                     v.is_redrive);

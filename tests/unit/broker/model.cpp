@@ -289,8 +289,10 @@ DeliveryAttempt ModelQueue::attempt_of(const ModelMessage& message) {
     const bool ends_job = job && attributes.dead_letters.empty() &&
                           message.receives >= job->result.attempts_max + job->result.redeliveries;
     const bool is_again = message.receives > message.earlier + 1;
+    const bool has_spare = job && attributes.dead_letters.empty() &&
+                           job->result.redeliveries < job->result.redeliveries_max;
     return {is_again, ends_job || is_dead(message) || (job && job->result.is_cancelled),
-            is_again && message.reason == "timeout", message.earlier};
+            is_again && message.reason == "timeout" && !has_spare, message.earlier};
 }
 
 bool ModelQueue::cancel_received(MessageId message_id) {
@@ -403,6 +405,7 @@ LeaseOutcome ModelQueue::fail(ModelMessage& message) {
 
 LeaseOutcome ModelQueue::come_back(ModelMessage& message, Stamp at,
                                    std::optional<std::int64_t> wait, bool has_lapsed) {
+    if (message.is_superseded) return {outcomes::cancelled};
     auto* job = pending(message);
     if (job && !job->result.run && job->result.redeliveries < job->result.redeliveries_max)
         ++job->result.redeliveries;
@@ -458,6 +461,7 @@ std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
         if (has_outcomes || !attributes.dead_letters.empty()) first->reason = "timeout";
         const auto outcome = come_back(*first, first->until, {}, true);
         note_lease_end(first->handle, lease_ends::timeout, outcome);
+        if (outcome.outcome == outcomes::cancelled) cancel(*first);
         if (outcome.outcome != outcomes::dead_lettered) continue;
         dead.emplace_back(*first).ends_job = conclude(*first, JobOutcome::failed);
         messages.erase(messages.begin() + (first - messages.data()));
@@ -1069,12 +1073,14 @@ Outcome Model::on(ModelQueue& queue, const ChangeVisibility& change, Stamp now) 
     queue.note_run(*message, change.report, index_);
     if (queue.has_outcomes || !queue.attributes.dead_letters.empty())
         message->reason = change.reason.empty() ? "released" : change.reason;
-    const auto outcome = fails_job            ? queue.fail(*message)
-                         : change.dead_letter ? LeaseOutcome{outcomes::dead_lettered, 0,
+    const auto outcome = message->is_superseded ? LeaseOutcome{outcomes::cancelled}
+                         : fails_job            ? queue.fail(*message)
+                         : change.dead_letter   ? LeaseOutcome{outcomes::dead_lettered, 0,
                                                              queue.attributes.dead_letters}
-                                              : queue.come_back(*message, now, change.delay);
+                                                : queue.come_back(*message, now, change.delay);
     queue.note_lease_end(change.handle, lease_ends::release, outcome);
     if (outcome.outcome == outcomes::dead_lettered) bury(queue, *message, now);
+    if (outcome.outcome == outcomes::cancelled) queue.cancel(*message);
     // This drops a failed job, unless a rewind can bring it back.
     if (outcome.outcome == outcomes::failed) queue.pass(now);
     return answer(now + seconds(outcome.delay), outcome);
@@ -1084,16 +1090,17 @@ Outcome Model::on(ModelQueue& queue, const Unreceive& command) {
     LeaseOutcome last{outcomes::not_held};
     for (const auto handle : command.handles) {
         auto* message = queue.leased(handle);
-        last = {!message                    ? outcomes::not_held
-                : queue.is_halted(*message) ? outcomes::cancelled
-                                            : outcomes::retry};
+        const bool is_cancelled = message && (message->is_superseded || queue.is_halted(*message));
+        last = {!message       ? outcomes::not_held
+                : is_cancelled ? outcomes::cancelled
+                               : outcomes::retry};
         if (message == nullptr) continue;
         queue.note_lease_end(handle, lease_ends::take_back, last);
         message->phase = ModelMessage::Phase::returned;
         message->handle = 0;
         if (!message->workers.empty()) message->workers.pop_back();
         if (--message->receives == message->earlier) message->first_received.reset();
-        if (queue.is_halted(*message)) queue.cancel(*message);
+        if (is_cancelled) queue.cancel(*message);
     }
     return VisibilityChanged{queue.clock, 0, last};
 }
@@ -1133,6 +1140,13 @@ void Model::bury(ModelQueue& queue, const ModelMessage& message, Stamp now) {
 }
 
 Outcome Model::on(ModelQueue& queue, const CancelMessage& command, Stamp now) {
+    if (command.superseded) {
+        const auto old = find_selected(queue, {Sequence{*command.superseded}, command.id});
+        if (old == queue.messages.end()) return refusal(Reason::not_delayed);
+        old->is_superseded = true;
+        if (old->phase != ModelMessage::Phase::leased) queue.cancel(*old);
+        return Done{};
+    }
     if (command.may_be_running && queue.cancel_received(command.id)) return Done{};
     const auto found = std::ranges::find(queue.messages, command.id, &ModelMessage::id);
     const bool is_delayed =

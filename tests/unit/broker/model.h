@@ -55,6 +55,7 @@ struct ModelMessage {
     bool is_old = false;    // A rewind period has passed since its send, while it was deleted.
     Stamp missed_before{};  // Once it is lost, a restore from an earlier time is incomplete.
     std::optional<Stamp> last_received{};  // unknown for a redelivery before format 20
+    bool is_superseded = false;
 
     Position position() const { return requeued.value_or(Position{eligible, sequence, 0}); }
     bool ready() const { return phase == Phase::fresh || phase == Phase::returned; }

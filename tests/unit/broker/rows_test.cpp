@@ -67,7 +67,7 @@ STORED(OfMembers, "queue/members.h", "", &Members::runs_);
 STORED(OfHeld, "queue/held.h", "linked_ holder has_failed", &Held::phase, &Held::lease,
        &Held::until, &Held::eligible, &Held::receives, &Held::earlier, &Held::first_received,
        &Held::stored, &Held::reason, &Held::sqs_lease, &Held::earlier_leases, &Held::errors,
-       &Held::requeued, &Held::workers, &Held::received_again);
+       &Held::requeued, &Held::workers, &Held::received_again, &Held::is_superseded);
 STORED(OfGroup, "queue/groups.h", "busy_ free_", &Group::first, &Group::last, &Group::since,
        &Group::turn);
 STORED(OfDedup, "queue/dedup.h", "place", &Dedup::Entry::id, &Dedup::Entry::earlier,

@@ -173,6 +173,7 @@ TEST_SUITE("unit/broker") {
         CHECK(ChangeTicket{"q", "t", TicketOperation::mark_read}.traits().format == format_19);
         CHECK(ChangeTicket{"q", "t", TicketOperation::rerun}.traits().format == format_20);
         CHECK(version_with<CancelMessage>([](auto& c) { c.may_be_running = true; }) == 20);
+        CHECK(version_with<CancelMessage>([](auto& c) { c.superseded = 0; }) == 22);
     }
 
     TEST_CASE("traits: only receives and commands that name what they change can be repeated") {

@@ -116,6 +116,7 @@ void constrain(broker::ShardState& state) {
 void constrain(broker::Moved& moved) { moved.pending = 0; }  // the same
 void constrain(broker::AuditPage& page) {
     for (auto& record : page.records) record.key_space = {};  // the same
+    for (auto& record : page.records) record.target_label.clear();
 }
 void constrain(broker::KeyChanged& changed) {
     changed.unlisted_shards.clear();      // the same

@@ -418,6 +418,22 @@ TEST_SUITE("unit/flow") {
         CHECK(it.broker.round_trips < 100);
     }
 
+    SCENARIO("the followers of refused lines go out as new chains") {
+        ChainRun it;
+        WHEN("they share batches") {}
+        WHEN("they have their own groups") {
+            it.options_of = [](const std::string& body) { return in_own_group(body.substr(0, 8)); };
+        }
+        Bodies accepted;
+        for (std::size_t at = 0; at < it.bodies.size(); ++at)
+            at % 400 == 399 ? it.bodies[at].resize(1025, 'x') : accepted.push_back(it.bodies[at]);
+        CHECK(!it.send(it.bodies, Pace::chained));
+        CHECK(it.broker.stored == accepted);
+        CHECK(it.confirmed == accepted);
+        CHECK(std::ranges::count(it.errors.str(), '\n') == 5);
+        CHECK(it.broker.round_trips < 30);
+    }
+
     SCENARIO("a pipelined group that stops leaves no gap, although room comes back") {
         ChainRun it;
         it.broker.set({.max_messages = 100, .any_range = true});

@@ -57,7 +57,7 @@ constexpr std::string_view no_message = R"j({"code":7000,"message":"(10200)"})j"
                            queue_full = R"j({"code":4410,"message":"(10240)"})j",
                            throttled = R"j({"code":4420,"message":"(10250)"})j",
                            dedup_id_used = R"j({"code":4460,"message":"(11050)"})j",
-                           out_of_turn = R"j({"code":4000,"message":"(10350)"})j",
+                           out_of_turn = R"j({"code":4000,"message":"(10350)parameter follows "})j",
                            too_large = R"j({"code":4400,"message":"(10230)"})j";
 
 tl::unexpected<Error> no_connection() { return fail(Code::unreachable, "connection refused"); }

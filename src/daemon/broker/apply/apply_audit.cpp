@@ -24,6 +24,10 @@ AuditRecord with_wall_time(const Core& core, AuditRecord record) {
     return record;
 }
 
+const std::string& audit_label_of(const KeyDefinition& key) {
+    return key.name.empty() ? key.description : key.name;
+}
+
 /// Returns a record with only the label and namespace that the key `id` has now, if it has a label.
 /// A rotation moves the name of a key to its successor.
 AuditRecord current_label(const Core& core, std::string_view id) {
@@ -33,9 +37,8 @@ AuditRecord current_label(const Core& core, std::string_view id) {
         if (!next || next->key.space != row->key.space) break;
         row = next;
     }
-    if (!row || (row->key.name.empty() && row->key.description.empty())) return {};
-    return {.key_label = row->key.name.empty() ? row->key.description : row->key.name,
-            .key_space = row->key.space};
+    if (!row || audit_label_of(row->key).empty()) return {};
+    return {.key_label = audit_label_of(row->key), .key_space = row->key.space};
 }
 
 /// Returns a record with only what the log keeps about the caller's key, besides its id.
@@ -49,9 +52,16 @@ AuditRecord author_of(const Core& core, std::string_view key) {
     return author;
 }
 
+/// deleted_label  the label of the key that the command has deleted
 void add_audit_record(Core& core, const Context& context, std::string_view client,
-                      AuditSummary summary, std::optional<AuditRecord> author = {}) {
+                      AuditSummary summary, std::optional<AuditRecord> author = {},
+                      const std::string& deleted_label = {}) {
     if (!author) author = author_of(core, context.key);
+    std::string label;
+    if (core.format >= format_22 && summary.action.ends_with("Key")) {
+        const auto current = current_label(core, summary.target);
+        label = current.key_space == summary.space ? current.key_label : deleted_label;
+    }
     const auto* space = core.tenants.find(summary.space);
     const auto shard = core.shards.has_several() ? core.shards.id() : ShardId{};
     const auto most = core.format >= ledger_format ? audit_detail_bytes_max : audit_text_bytes_max;
@@ -66,7 +76,8 @@ void add_audit_record(Core& core, const Context& context, std::string_view clien
                             .detail = cut_for_audit(std::move(summary.detail), most),
                             .parent_key = std::move(author->parent_key),
                             .key_label = std::move(author->key_label),
-                            .key_space = author->key_space},
+                            .key_space = author->key_space,
+                            .target_label = std::move(label)},
                            shard, core.store.time.wall(context.now));
     core.audit_log.announce(with_wall_time(core, record));
     core.audit_log.expire(audit_horizon(core, std::min(context.now, core.clock)),
@@ -137,7 +148,7 @@ tl::expected<std::optional<Namespace>, Refusal> audited_namespace(
 }
 
 /// Returns the record as `who` sees it, if it matches. A key is found by its current label, and
-/// as the author also by the one that it had then. Only operators see the labels of another
+/// by the one that it had then. Only operators see the labels of another
 /// namespace's keys.
 std::optional<AuditRecord> match_audit(const Core& core, const Authority& who,
                                        const AuditRecord& record, const ListAudit& question) {
@@ -149,7 +160,8 @@ std::optional<AuditRecord> match_audit(const Core& core, const Authority& who,
     };
     const auto is_named_key = [&] {
         return record.action.ends_with("Key") &&
-               matches(visible_label(current_label(core, record.target)), question.target);
+               (matches(record.target_label, question.target) ||
+                matches(visible_label(current_label(core, record.target)), question.target));
     };
     if (!matches(record.action, question.action)) return std::nullopt;
     if (!matches(record.target, question.target) && !is_named_key()) return std::nullopt;
@@ -230,8 +242,10 @@ CommandAudit::CommandAudit(Core& core, const Command& command) : core_(core), co
         deleted_.number = core.tenants.find_namespace(deletion->space).value_or(command.space);
         if (const auto* row = core.tenants.find(deleted_.number)) deleted_.name = row->name;
     }
-    if (holds<DeleteKey>(command.action))
+    if (const auto* deletion = std::get_if<DeleteKey>(&command.action)) {
         author_ = author_of(core, command.caller.substr(command.caller.find(' ') + 1));
+        deleted_label_ = current_label(core, deletion->id).key_label;
+    }
     if (const auto* drop = std::get_if<DropNode>(&command.action);
         drop && core.format >= ledger_format)
         for (const auto& entry : core.directory.nodes())
@@ -264,13 +278,14 @@ void CommandAudit::record(const Context& context, const Reply& reply) const {
         summary->detail = *backup_end_;
     }
     const auto client = command_.caller.substr(0, command_.caller.find(' '));
-    add_audit_record(core_, context, client, *std::move(summary), author_);
+    add_audit_record(core_, context, client, *std::move(summary), author_, deleted_label_);
 }
 
 void CommandAudit::record_file(const Context& context, NodeId node) const {
     const auto source = "keysFileOfNode=" + std::to_string(node.value);
     const auto add = [&](const char* action, const KeyDefinition& key, const std::string& detail) {
-        add_audit_record(core_, context, {}, {key.space, action, key.id, detail + source});
+        add_audit_record(core_, context, {}, {key.space, action, key.id, detail + source}, {},
+                         audit_label_of(key));
     };
     for (const auto& before : keys_) {
         const auto* after = core_.tenants.find_key(before.key.id);

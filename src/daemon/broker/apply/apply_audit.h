@@ -39,6 +39,7 @@ private:
     std::vector<KeyRow> keys_;  // all access keys, as they were before a DeclareKeys command
     NamespaceView deleted_;     // the namespace that a DeleteNamespace command deletes
     std::optional<AuditRecord> author_;  // who deletes a key, which may be the caller's own
+    std::string deleted_label_;          // the name or description of the deleted key
     /// The detail of the record, if the command removes a node that only takes backups.
     std::optional<std::string> backup_end_;
 };

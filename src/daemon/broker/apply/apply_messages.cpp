@@ -34,8 +34,9 @@ Delivery delivery(Store& store, const Queue& queue, const Held& held) {
 
 DeliveryAttempt attempt_of(Core& core, const Queue& queue, const Held& held) {
     const bool is_again = held.is_redelivered();
+    const bool has_lapsed = is_again && held.reason && *held.reason == lease_ends::timeout;
     return {is_again, is_last_attempt(core, queue, held, held.receives),
-            is_again && held.reason && *held.reason == lease_ends::timeout, held.earlier};
+            has_lapsed && !has_spare_redelivery(core, queue, held), held.earlier};
 }
 
 /// Attempts to receive are remembered with the sends that had a dedupId. No key of those is as
@@ -186,9 +187,10 @@ void note_release(Core& core, const Context& context, Queue& queue, Held& held,
 LeaseOutcome release_lease(Core& core, const Context& context, Queue& queue, Held& held,
                            const ChangeVisibility& change) {
     note_release(core, context, queue, held, change);
-    const bool fails_job = change.dead_letter && queue.attributes.dead_letters.empty();
+    const bool gives_up = change.dead_letter && !held.is_superseded;
+    const bool fails_job = gives_up && queue.attributes.dead_letters.empty();
     if (const auto lease = held.lease;
-        fails_job || (change.dead_letter && dead_letter(core, queue, held, context.now))) {
+        fails_job || (gives_up && dead_letter(core, queue, held, context.now))) {
         auto outcome = fails_job ? fail_job(core, queue, held) : dead_letter_outcome(core, queue);
         record_lease_end(core, queue, lease, lease_ends::release, outcome);
         return outcome;
@@ -196,7 +198,7 @@ LeaseOutcome release_lease(Core& core, const Context& context, Queue& queue, Hel
     std::optional<seconds> wait;
     if (change.delay) wait = seconds{*change.delay};
     auto outcome = core.come_back(queue, held, context.now, Happening::released, wait);
-    if (!change.dead_letter || outcome.outcome == outcomes::failed) return outcome;
+    if (!gives_up || outcome.outcome == outcomes::failed) return outcome;
     return {outcomes::waiting_for_room, outcome.delay, queue.attributes.dead_letters};
 }
 
@@ -415,11 +417,11 @@ Outcome on(Core& core, const Context& context, const Unreceive& command) {
         outcome = outcomes::not_held;
         if (held == nullptr) continue;
         core.track(queue, held->stored.id, Happening::unheard);
-        const bool is_halted = is_halted_job(core, queue, *held);
-        outcome = is_halted ? outcomes::cancelled : outcomes::retry;
+        const bool is_cancelled = held->is_superseded || is_halted_job(core, queue, *held);
+        outcome = is_cancelled ? outcomes::cancelled : outcomes::retry;
         record_lease_end(core, queue, held->lease, lease_ends::take_back, {outcome});
         take_back(core.store, queue, *held);
-        if (is_halted) cancel_held_job(core, queue, *held);
+        if (is_cancelled) cancel_held_job(core, queue, *held);
         if (core.format >= burial_format) core.look_at_ages(queue);
         core.wake(queue);
     }

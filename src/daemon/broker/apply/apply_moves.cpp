@@ -294,6 +294,30 @@ void cancel_run(Core& core, const Context& context, Queue& queue, Held& held) {
     cancel_held_job(core, queue, held);
 }
 
+/// Cancels a message that waits. One in flight is only marked, so its consumer finishes the run.
+Outcome supersede_message(Core& core, const Context& context, Queue& queue,
+                          const CancelMessage& command, std::uint64_t sequence) {
+    if (core.format < format_22) return refuse(Reason::format_too_old);
+    if (command.delay || command.may_be_running || kind_of(queue.space) != Kind::queue)
+        return refuse(Reason::out_of_range, "supersede");
+    if (auto refusal = check_rights(rights_of(core, context),
+                                    {Needs(Verb::receive).or_else(Verb::manage), queue.name}))
+        return tl::unexpected(std::move(*refusal));
+    const Selected selected{Sequence{sequence}, command.id};
+    if (!is_there(core.store, queue, selected)) return refuse(Reason::not_delayed, "msgId");
+    auto& held = take_selected(core.store, queue, selected);
+    if (held.is_superseded) return Done{};
+    audit_messages(core, context, "CancelMessage", queue,
+                   "msgId=" + std::to_string(command.id.value) + " supersede=true");
+    if (held.phase == HeldPhase::leased) {
+        core.store.flush.touch(held);
+        held.is_superseded = true;
+    } else {
+        cancel_held_job(core, queue, held);
+    }
+    return Done{};
+}
+
 /// Returns the way to the queue that `command` names; null: it names none.
 tl::expected<Queue*, Refusal> named_target(Core& core, Queue& queue, const MoveMessages& command) {
     if (command.to.empty()) return nullptr;
@@ -488,6 +512,10 @@ LeaseOutcome Core::come_back(Queue& queue, Held& held, Stamp at, Happening why,
         if (was_leased) record_lease_end(*this, queue, lease, by, outcome);
         return outcome;
     };
+    if (held.is_superseded) {
+        cancel_held_job(*this, queue, held);
+        return ended({outcomes::cancelled});
+    }
     if (auto outcome = fail_if_exhausted(*this, queue, held)) return ended(*std::move(outcome));
     const bool is_dead = is_spent(queue, held) && !queue.attributes.sqs_redrive;
     const auto pause = wait.value_or(retry_pause(queue, held));
@@ -554,6 +582,8 @@ Outcome on(Core& core, const Context& context, const CancelMessage& command) {
     const auto reached = core.reach(context, command.queue);
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
+    if (command.superseded)
+        return supersede_message(core, context, queue, command, *command.superseded);
     if (auto refusal = check_delay(core, command.delay.value_or(0)))
         return tl::unexpected(std::move(*refusal));
     if (command.may_be_running && command.delay) return refuse(Reason::out_of_range, "running");

@@ -415,6 +415,12 @@ bool is_last_attempt(Core& core, const Queue& queue, const Held& held, std::uint
            (of_queue > 0 && receives - held.earlier >= of_queue);
 }
 
+bool has_spare_redelivery(Core& core, const Queue& queue, const Held& held) {
+    const auto entry = pending_entry(core, queue, held);
+    return entry && queue.attributes.dead_letters.empty() &&
+           entry->result().redeliveries < entry->result().redeliveries_max;
+}
+
 bool has_pending_result(Core& core, const Queue& queue, const Held& held) {
     return pending_entry(core, queue, held).has_value();
 }

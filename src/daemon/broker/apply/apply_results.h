@@ -52,6 +52,8 @@ bool note_late_report(Core& core, const Context& context, Queue& queue, MessageI
 void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome);
 /// Returns whether delivery number `receives` is the last attempt that job `held` is allowed.
 bool is_last_attempt(Core& core, const Queue& queue, const Held& held, std::uint32_t receives);
+/// Returns whether job `held` is delivered again, at no cost of an attempt, if its worker dies.
+bool has_spare_redelivery(Core& core, const Queue& queue, const Held& held);
 /// Returns whether `held` is a job whose result is still awaited.
 bool has_pending_result(Core& core, const Queue& queue, const Held& held);
 /// Ends the job `held` as failed, and drops its message.

@@ -18,6 +18,7 @@ Tally Held::tally() const {
 std::string Held::encoded() const {
     std::string bytes;
     Encoder out(bytes);
+    if (is_superseded) out.u8(byte_of(format_22));
     if (received_again != Stamp{})
         out.u8(byte_of(format_20)).zigzag(milliseconds_of(received_again));
     if (workers) FieldWriter{out.u8(byte_of(outcome_format))}(*workers);
@@ -50,6 +51,8 @@ std::string Held::encoded() const {
 bool Held::decode(std::string_view bytes) {
     Decoder in(bytes);
     auto version = in.u8();
+    is_superseded = version == byte_of(format_22);
+    if (is_superseded) version = in.u8();
     if (version == byte_of(format_20)) {
         received_again = stamp_of(in.zigzag());
         version = in.u8();

@@ -63,6 +63,8 @@ public:
     bool sqs_lease = false;
     /// A consumer ended its last lease by reporting a failure. Not in the row; no rule reads it.
     bool has_failed = false;
+    /// It is cancelled when its lease ends (CancelMessage::superseded). Since version 22.
+    bool is_superseded = false;
     ConsumerId holder = 0;                // of the lease; not in the row, and replicas differ
     std::uint64_t lease = 0;              // 0: none; unless it is leased, see keep_lease
     Stamp until;                          // leased: its end; delayed: when it is due

@@ -17,6 +17,7 @@ bool AuditLog::Head::decode(std::string_view bytes) {
 }
 
 std::string AuditLog::Entry::encoded() const {
+    if (!record.target_label.empty()) return encode_row(format_22, *this);
     if (!record.key_label.empty() || record.key_space != Namespace{})
         return encode_row(format_21, *this);
     return encode_row(record.parent_key.empty() ? tenant_format : ledger_format, *this);
@@ -25,7 +26,7 @@ std::string AuditLog::Entry::encoded() const {
 bool AuditLog::Entry::decode(std::string_view bytes) {
     record.space.value = key.major;
     record.number = key.minor;
-    return decode_row(bytes, format_21, *this) && record.number > 0;
+    return decode_row(bytes, format_22, *this) && record.number > 0;
 }
 
 std::uint64_t AuditLog::Entry::hash() const { return xxh3(encoded(), KeyHash{}(key)); }

@@ -66,6 +66,7 @@ private:
             visit(v.record.action, v.record.target, v.record.detail);
             visit.since(ledger_format, v.record.parent_key);
             visit.since(format_21, v.record.key_label, v.record.key_space);
+            visit.since(format_22, v.record.target_label);
         }
     };
 

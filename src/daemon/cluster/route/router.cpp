@@ -544,8 +544,10 @@ void Router::end(const Shared& errand, broker::Answer&& answer) {
     if (const auto reason = reason_of(answer);
         reason && !errand->is_forwarded() && RefusalLog::keeps(*reason)) {
         const auto call = errand->call();
-        if (!comes_again(*call, answer.outcome.error()))
-            refusals.add(*call, answer.outcome.error(), quotas_of(*call), clock_.steady());
+        const auto& refusal = answer.outcome.error();
+        // A send that is out of turn is not lost: its producer sends it again.
+        if (refusal.field != broker::follows_field && !comes_again(*call, refusal))
+            refusals.add(*call, refusal, quotas_of(*call), clock_.steady());
     }
     const bool may_be_done = !errand->is_forwarded() && errand->routing_.may_be_done();
     if (may_be_done) return errand->answered(told_after_failure(answer));

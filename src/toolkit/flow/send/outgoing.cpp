@@ -166,7 +166,7 @@ bool Outbox::must_wait(const OutgoingMessage& message) const {
     const auto& options = message.options;
     if (!is_ordered(options)) return false;
     const auto* last = last_of(order_of(options));
-    if (last && (last->link.empty() || !may_chain(message))) return true;
+    if (last && (last->link.empty() || last->outcome || !may_chain(message))) return true;
     const auto twin = by_dedup_id_.find(options.dedup_id);
     return twin != by_dedup_id_.end() && twin->second->order != order_of(options);
 }
@@ -200,15 +200,15 @@ Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
     return {};
 }
 
-/// Puts a batch into the pipeline. Only this attempt names the previous batch of its group. Another
-/// attempt comes after the outcome of that batch, whose id the broker may have forgotten by then.
-void Outbox::ask(Batch batch) {
+/// Puts a batch into the pipeline. Only such an attempt names the previous batch of its group. One
+/// by itself comes after the outcome of that batch, whose id the broker may have forgotten by then.
+void Outbox::request(Batch& batch, const Batch* previous, bool shares_request) {
     const auto& first = batch.messages.front();
-    const auto* previous = may_chain(first) ? last_of(batch.order) : nullptr;
     auto& parameters = batch.call.parameters;
     const auto own = parameters.size();
     batch.follows = previous != nullptr;
     batch.asked_at = SystemClock().wall();
+    batch.outcome.reset();
     if (previous) {
         parameters.emplace_back("follows", previous->link);
         const auto& group = previous->messages.front().options.group;
@@ -219,15 +219,86 @@ void Outbox::ask(Batch batch) {
     } else if (may_chain(first)) {
         batch.link = parameters.emplace_back("linkId", hex_encode(random_bytes(16))).second;
     }
-    shares_requests() ? pipeline_->gather(batch.call, batch.messages.size())
-                      : pipeline_->ask(batch.call);
+    shares_request ? pipeline_->gather(batch.call, batch.messages.size())
+                   : pipeline_->ask(batch.call);
     parameters.resize(own);
-    for (const auto& parameter : parameters) batch.bytes += parameter.second.size();
+}
+
+void Outbox::ask(Batch batch) {
+    const auto* previous = may_chain(batch.messages.front()) ? last_of(batch.order) : nullptr;
+    request(batch, previous, shares_requests());
+    for (const auto& parameter : batch.call.parameters) batch.bytes += parameter.second.size();
     bytes_under_way_ += batch.bytes;
     messages_under_way_ += batch.messages.size();
     const auto& asked = under_way_.emplace_back(std::move(batch));
     if (const auto& id = asked.messages.front().options.dedup_id; !id.empty())
         by_dedup_id_[id] = &asked;
+}
+
+/// Returns whether `batch` was refused because of one message, in a chain that can go on.
+bool Outbox::is_refused_in_chain(const Batch& batch) const {
+    if (!batch.outcome || batch.outcome->has_value() || is_hopeless_ || is_cut_off_) return false;
+    const auto& error = batch.outcome->error();
+    return is_about_one(error) && !api::is(error, broker::Reason::nothing_matches) &&
+           may_chain(batch.messages.front());
+}
+
+/// Empties the pipeline, so that older batches can enter it. Returns whether all had an answer.
+bool Outbox::read_answers() {
+    pipeline_->send_gathered();
+    bool are_answered = true;
+    for (auto& batch : under_way_) {
+        auto& outcome = batch.outcome;
+        if (!outcome) outcome.emplace(pipeline_->next(target_.gives_up));
+        if (!outcome->has_value() && outcome->error().number == 0) are_answered = false;
+    }
+    return are_answered;
+}
+
+/// Replaces the oldest batch by one for each of its messages. Returns whether it could.
+bool Outbox::split_oldest() {
+    std::vector<Batch> parts;
+    for (const auto& message : under_way_.front().messages) {
+        std::vector<OutgoingMessage> one{message};
+        auto call = call_of(one);
+        if (!call) return false;
+        parts.push_back({std::move(one), *std::move(call), under_way_.front().order});
+    }
+    parts.back().bytes = under_way_.front().bytes;
+    under_way_.pop_front();
+    // An insertion elsewhere than at an end would invalidate the pointers of `by_dedup_id_`.
+    for (auto part = parts.rbegin(); part != parts.rend(); ++part)
+        under_way_.push_front(std::move(*part));
+    return true;
+}
+
+/// Sends the oldest batch again as a new chain: of its single messages if one of them was refused,
+/// or with its followers if it was only out of turn. That chain ends before the next batch with a
+/// refusal of its own, so many refusals do not multiply the requests. Returns whether it has.
+bool Outbox::mend_chain() {
+    const auto was_out_of_turn = [](const Batch& batch) {
+        const auto& outcome = batch.outcome;
+        return batch.follows && outcome && !outcome->has_value() &&
+               api::is_out_of_turn(outcome->error());
+    };
+    const bool is_follower = was_out_of_turn(under_way_.front());
+    has_gap_ = has_gap_ || !is_follower;
+    if (!has_gap_ || (!is_follower && under_way_.front().messages.size() == 1)) return false;
+    if (!read_answers() || (!is_follower && !split_oldest())) return false;
+    const auto& oldest = under_way_.front();
+    const Batch* previous = nullptr;
+    bool has_ended = false;
+    for (auto& batch : under_way_) {
+        if (batch.order != oldest.order) {
+            batch.overtakes = oldest.messages.front().number;
+            continue;
+        }
+        has_ended =
+            has_ended || (is_follower ? !was_out_of_turn(batch) : batch.outcome.has_value());
+        if (!has_ended) request(batch, std::exchange(previous, &batch), true);
+    }
+    pipeline_->send_gathered();
+    return true;
 }
 
 /// Borrows the bodies of `messages` in place of copying them, and puts them back.
@@ -252,6 +323,13 @@ Result<client::Call> Outbox::call_of(std::vector<OutgoingMessage>& messages) con
 /// broker that the client found then. If it found none, no other batch is sent again: the broker
 /// forgets deduplication ids after some minutes, and would store them twice.
 Status Outbox::settle_oldest() {
+    auto& outcome = under_way_.front().outcome;
+    if (!outcome) outcome.emplace(pipeline_->next(target_.gives_up));
+    is_hopeless_ = is_hopeless_ || (target_.gives_up && target_.gives_up());
+    const bool is_refused = is_refused_in_chain(under_way_.front());
+    if (is_refused && mend_chain()) return {};
+    auto stored = *std::move(outcome);
+    const bool is_final = is_refused && !api::is_out_of_turn(stored.error());
     const auto known = by_dedup_id_.find(under_way_.front().messages.front().options.dedup_id);
     if (known != by_dedup_id_.end() && known->second == &under_way_.front())
         by_dedup_id_.erase(known);
@@ -259,10 +337,8 @@ Status Outbox::settle_oldest() {
     under_way_.pop_front();
     bytes_under_way_ -= batch.bytes;
     messages_under_way_ -= batch.messages.size();
-    auto stored = pipeline_->next(target_.gives_up);
-    is_hopeless_ = is_hopeless_ || (target_.gives_up && target_.gives_up());
     const bool is_stored = stored.has_value();
-    stored_in_a_row_ = is_stored ? stored_in_a_row_ + batch.messages.size() : 0;
+    if (!is_final) stored_in_a_row_ = is_stored ? stored_in_a_row_ + batch.messages.size() : 0;
     const bool may_be_stored = is_stored || stored.error().code == Code::unknown_outcome;
     if (may_be_stored && batch.overtakes != 0 && last_group_ &&
         !std::exchange(has_warned_of_order_, true))
@@ -270,7 +346,8 @@ Status Outbox::settle_oldest() {
              << " was sent again, so later messages may be stored before it; each group keeps its "
                 "order"
              << std::endl;
-    const bool is_chain_broken = batch.follows && !stored && is_about_one(stored.error());
+    const bool is_chain_broken =
+        batch.follows && !stored && !is_final && is_about_one(stored.error());
     // Otherwise its messages would be sent one by one, and leave a gap in their group.
     if (is_hopeless_ && (is_chain_broken || (batch.follows && !may_be_stored && stopped_at_ != 0)))
         stored = fail(Code::unavailable, "an earlier message failed");
@@ -278,6 +355,7 @@ Status Outbox::settle_oldest() {
     if (!stored && !is_hopeless_ &&
         (is_chain_broken || client::next_after(stored.error()) == client::Next::retry ||
          stored.error().code == Code::unauthenticated)) {
+        has_gap_ = false;
         const bool is_unanswered = stored.error().number == 0;
         is_cut_off_ = is_cut_off_ || is_unanswered || !client::is_rate_limited(stored.error());
         if (stored.error().code == Code::unknown_outcome)

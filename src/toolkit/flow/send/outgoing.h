@@ -117,6 +117,7 @@ private:
         Stamp asked_at{};             // in the pipeline
         std::uint64_t overtakes = 0;  // an earlier message that was sent again meanwhile; 0: none
         bool follows = false;         // It went out before the previous of its group was answered.
+        std::optional<Result<client::Stored>> outcome{};  // nothing: the pipeline has the answer
     };
 
     Status send_batch(std::vector<OutgoingMessage> messages);
@@ -139,6 +140,11 @@ private:
     bool may_chain(const OutgoingMessage& message) const;
     bool must_wait(const OutgoingMessage& message) const;
     void ask(Batch batch);
+    void request(Batch& batch, const Batch* previous, bool shares_request);
+    bool is_refused_in_chain(const Batch& batch) const;
+    bool read_answers();
+    bool mend_chain();
+    bool split_oldest();
     Result<client::Call> call_of(std::vector<OutgoingMessage>& messages) const;
     Status settle_all();
     Status settle_oldest();
@@ -161,10 +167,11 @@ private:
     std::unordered_map<std::string, const Batch*> by_dedup_id_;
     std::optional<bool> shares_requests_;  // nothing: all messages so far had the same options
     std::size_t messages_under_way_ = 0, bytes_under_way_ = 0;
-    std::size_t stored_in_a_row_ = 0;  // messages that the pipeline has stored since its last error
+    std::size_t stored_in_a_row_ = 0;  // messages that the pipeline has stored since it last failed
     std::optional<std::string> last_group_;  // of the last batch that keeps an order
     bool has_warned_of_order_ = false;
-    bool is_cut_off_ = false;   // its connection was lost, or a chain of batches has broken
+    bool has_gap_ = false;      // A refused message broke the latest chain, not a passing failure.
+    bool is_cut_off_ = false;   // its connection was lost, or a passing failure has broken a chain
     bool is_hopeless_ = false;  // failed batches are not sent again any more
     std::uint64_t sent_ = 0, failed_ = 0, reached_ = 0, reached_line_ = 0, stopped_at_ = 0;
     std::uint64_t deduplicated_ = 0;  // of `sent_`, by their own ids or their content

@@ -73,6 +73,25 @@ def test_lines_are_refused(site):
     assert stream.status == 10 and f"4 of {len(ALL)} messages failed" in stream.errors, stream.errors
 
 
+@pytest.mark.parametrize("scheme", ["https", "tcps"])
+@pytest.mark.parametrize("has_groups", [False, True])
+def test_refused_lines_leave_the_others_in_shared_commits(site, scheme, has_groups):
+    queue, numbers, refused = f"gaps-{scheme}-{has_groups}", ALL[:5000], range(500, 5000, 1000)
+    site.cmq(f"queue create {queue} --fifo --max-message-size 1KiB")
+    source = site.home / f"{queue}.ndjson"
+    source.write_text("".join(json.dumps({"body": f"{number}{' ' * 2000 * (number in refused)}",
+                                          "group": f"g{number % 7 * has_groups}"}) + "\n" for number in numbers))
+    before = commits(site)
+    with open(source) as lines:
+        process = site.start("import", queue, stdin=lines, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                             variables={"CMQ_ENDPOINT": site.endpoints(scheme), "CMQ_CA_FILE": site.ca_file})
+    errors = process.communicate(timeout=TIMEOUT)[1]
+    assert process.returncode == 10, errors
+    assert commits(site) - before < 100
+    assert bodies_in(site, queue) == [number for number in numbers if number not in refused]
+    assert "10350" not in site.cmq(f"doctor {queue} -o json", statuses=[0, 1])
+
+
 def test_queue_stays_full(site):
     stream = Stream(site, "full")
     stream.read(100)
