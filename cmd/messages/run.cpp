@@ -151,6 +151,9 @@ struct Run final : Command {
             program, [](const std::string& name) { return check_program(name).has_value(); }));
         CMQ_TRY(rules.placeholders.check_script(program, BodyIn::arguments));
         CMQ_TRY(check_program(program.front()));
+        if (!script)
+            for (const auto& warning : rules.placeholders.warnings(program))
+                context.err << "cmq: warning: " << warning << '\n';
         auto form = CMQ_TRY(context.form());
         CMQ_TRY(check_template_keys(form.pattern, result_keys(), "is not a key of a result"));
         const auto deadline = timeout ? SystemClock().steady() + *timeout : Steady::max();

@@ -105,6 +105,21 @@ def test_a_script_gets_each_value_exactly(cmq, script, printed):
     assert done.stdout == "".join(printed.replace("{}", one) for one in AWKWARD)
 
 
+def test_the_braces_of_find_are_not_taken_for_the_line(cmq):
+    (cmq.home / "made.d").mkdir()
+    for name in "a.tmp", "kept":
+        (cmq.home / "made.d" / name).touch()
+    refusal(cmq, "--", "find", "{}.d", "-name", "*.tmp", "-exec", "rm", "-r", "{}", ";")
+    refusal(cmq, "--shell", "find {}.d -name '*.tmp' -exec rm -r {} +")
+    run(cmq, "--shell", r'find {} -name "*.tmp" -exec rm \{\} +', values=["made.d"])
+    assert os.listdir(cmq.home / "made.d") == ["kept"]
+
+
+def test_a_name_that_is_only_an_extension_does_not_become_its_directory(cmq):
+    done = run(cmq, "--", "show", "{.}.bak", values=["x/.env", "x/a.env", "x/.a.env", "x/"], status=10)
+    assert done.stdout == "[x/a.bak][x/.a.bak][x/.bak]"
+
+
 def test_a_script_has_all_placeholders_and_columns(cmq):
     done = run(cmq, "-j1", "--shell", "show {.} {/} {//} {/.} {#} {%}", values=["in/a b.c"])
     assert done.stdout == "[in/a b][a b.c][in][a b][1][1]"

@@ -130,6 +130,10 @@ struct CommandFiller {
                         : value.empty();
                 if (is_empty && is_in_path(word, one, text))
                     return fail(Code::invalid, one.text + " is empty in a path");
+                // x/.env and x/.bashrc would both become the directory x/.
+                if (one.modifier == "." && value.ends_with('/') &&
+                    placeholder_value({.column = one.column}, job, columns) != value)
+                    return fail(Code::invalid, one.text + " leaves nothing of the file's name");
             }
             text.append(word, from);
         }

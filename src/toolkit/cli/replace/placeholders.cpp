@@ -21,6 +21,8 @@ std::string certainty_about_position(std::span<const std::string> words,
         case CertainCode::none:
             break;
         case CertainCode::program:
+            if (words.back().find(' ') != std::string::npos)
+                return "a program's name is no script; use --shell " + shell_word(words.back());
             return "the line would choose the program; to run a file of commands, write: "
                    R"(cmq run -- sh -c 'eval "$1"' < FILE)";
         case CertainCode::shell_script:
@@ -36,6 +38,18 @@ std::string certainty_about_position(std::span<const std::string> words,
                    "ssh HOST gzip {}";
     }
     return {};
+}
+
+/// Returns whether the last of `words` belongs to a command that find(1) runs for its own {}.
+bool is_in_action_of_find(std::span<const std::string> words) {
+    const auto is_find = [](const std::string& word) { return ('/' + word).ends_with("/find"); };
+    bool is_inside = false;
+    for (auto word = std::ranges::find_if(words, is_find); word != words.end(); ++word) {
+        if (*word == "-exec" || *word == "-execdir" || *word == "-ok" || *word == "-okdir")
+            is_inside = true;
+        if (*word == ";" || *word == "+") is_inside = false;
+    }
+    return is_inside;
 }
 
 constexpr auto known_placeholders =
@@ -100,6 +114,10 @@ Status check_placeholders_of(const Placeholders& rules, const ScriptCommand& com
             if (at < command.words.size())
                 why = rules.is_own_input ? certainty_about_position(seen, one)
                                          : doubt_about_position(rules, seen, one, is_program);
+            if (at < command.words.size() && one.text == "{}" && is_in_action_of_find(seen))
+                why =
+                    "find would run its command on the line, not on each file that it finds; "
+                    R"(write: sh -c 'find "$1" ... -exec ... \{\} +' sh {})";
             if (why.empty()) why = objection_to_form(rules, all[at], one);
             if (!why.empty())
                 return cannot_fill(rules, rules.is_script ? one.text : "", all[at], why);

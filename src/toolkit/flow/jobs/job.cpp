@@ -160,7 +160,9 @@ Result<JobRun> JobRunner::run_for_bodies(std::span<const client::Message> messag
         }
         child.words = *std::move(filled);
     } else {
-        return not_run("the body has a NUL byte, so it cannot be an argument");
+        return not_run(options_.rules.placeholders.is_own_input
+                           ? "the line has a NUL byte; if that separates the jobs, add --null"
+                           : "the body has a NUL byte, so it cannot be an argument");
     }
     child.on_output = output_reader(message);
     const auto ran = run(std::move(child), messages);
@@ -409,13 +411,15 @@ JobRun not_run(const std::string& reason, std::size_t messages) {
             std::vector(messages, std::optional(JobFailure{reason, reason}))};
 }
 
-std::string_view obstacle_to_sharing(const JobRules& rules, Coding coding,
-                                     const client::Message& message) {
+std::string_view obstacle_to_sharing(const JobRules& rules, const std::vector<std::string>& words,
+                                     Coding coding, const client::Message& message) {
     if (message.output_bytes_max > 0) return "its sender waits for its own result";
     if (message.attempt.is_redelivery) return "it was delivered before";
     if (message.attempt.is_last) return "this is its last attempt; see --max-receives of the queue";
     const auto body = decoded_body(coding, message);
     if (!body) return not_base64;
+    if (rules.body_as_argument && !rules.placeholders.fill_batch(words, {*body}))
+        return "its body could run as code after ssh";
     if (body->find(rules.body_as_argument ? '\0' : '\n') == std::string::npos) return {};
     return rules.body_as_argument ? "its body has a NUL byte" : "its body has a newline";
 }

@@ -111,8 +111,8 @@ inline tl::unexpected<Error> stream_closed(const std::string& name) {
 }
 
 /// Returns why `message` cannot be one of several in a plain batch; empty: it can.
-std::string_view obstacle_to_sharing(const JobRules& rules, Coding coding,
-                                     const client::Message& message);
+std::string_view obstacle_to_sharing(const JobRules& rules, const std::vector<std::string>& words,
+                                     Coding coding, const client::Message& message);
 
 /// Runs the worker's program once for `messages`, of which only a batch has several. `function` is
 /// the serverless function process that runs the job, or null if no serverless runtime is emulated.

@@ -102,7 +102,7 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     parts.rules.batch = rules.lambda ? rules.lambda->batch_size : rules.batch_size.value_or(1);
     if (rules.batch_size) {
         parts.rules.obstacle_to_sharing =
-            std::bind_front(obstacle_to_sharing, rules, options_.coding);
+            std::bind_front(obstacle_to_sharing, rules, options_.program, options_.coding);
         // Arguments have the limit of xargs. Lines, with their newlines, must fit a pipe, as only a
         // pipe shows whether the program has read them.
         parts.rules.run_bytes_max = rules.body_as_argument

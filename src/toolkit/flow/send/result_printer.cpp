@@ -1,6 +1,7 @@
 #include "flow/send/result_printer.h"
 
 #include <algorithm>
+#include <csignal>
 
 #include "api/limits.h"
 #include "base/text.h"
@@ -169,9 +170,9 @@ void ResultPrinter::write(const client::JobResult& result) {
         // The rest of a cut line would join the next output, and make a row that no job wrote.
         const std::string_view output = result.run.output;
         write_output(result.run.is_cut ? output.substr(0, output.rfind('\n') + 1) : output);
-        // The reason is that of ChildEnd::reason, or of a job that has run for too long.
-        const bool was_killed =
-            result.reason.starts_with("signal ") || result.reason.starts_with("timeout after ");
+        // These are the statuses of a timeout, and of the signals.
+        const auto status = result.run.status;
+        const bool was_killed = status == 124 || (status > 128 && status < 128 + NSIG);
         if (was_killed || form_.reader == Reader::terminal) end_open_line();
         is_line_open_ = false;
         return;
