@@ -41,7 +41,9 @@ def test_no_job_is_stored_behind_one_that_differs_from_the_ticket(cmq, broker):
     changed[2]["body"] = "other"
     send(cmq, changed, status=7)
     assert stored(cmq) == jobs(5)
-    send(cmq, changed, "--resume")
+    send(cmq, changed, "--resume", status=7)  # A line that matches a stored job may have no attributes.
+    assert stored(cmq) == jobs(5)
+    send(cmq, [{**job, "attributes": {}} if job in jobs(5) else job for job in changed], "--resume")
     assert stored(cmq) == jobs(5) + changed[2:3] + changed[5:]
 
 
