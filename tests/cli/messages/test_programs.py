@@ -180,7 +180,8 @@ def test_only_ctrl_c_releases_a_job_that_exits_with_0(queue, number, status):
         (queue.folder / "go").touch()
     assert worker.wait(TIMEOUT) == 130
     is_done = number != "Ctrl-C" and status == 0
-    assert queue("queue peek", "-o", "template={phase} {receives}").stdout == ("" if is_done else "ready 0\n")
+    left = queue("queue peek", "-o", "template={phase} {receives}", statuses=[0, 4]).stdout
+    assert left == ("" if is_done else "ready 0\n")
 
 
 @pytest.mark.parametrize("response, outcome", [('{"batchItemFailures": []}', (1, 3)), ('{"statusCode": 200}', (0, 0))])
