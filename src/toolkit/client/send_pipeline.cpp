@@ -11,6 +11,9 @@ namespace {
 
 /// A request is full with so many messages, so that several are under way in a copy's window, too.
 constexpr std::size_t full_messages = 64, full_bytes = 256 << 10;
+/// Once so many requests are under way, later ones are as long as allowed, which saves commits.
+constexpr std::size_t several_requests = 4;
+constexpr auto long_messages = static_cast<std::size_t>(broker::long_batch.most);
 constexpr std::size_t entry_bytes_max = 64 << 10;  // Escapes may triple it.
 static_assert(full_bytes + 4 * entry_bytes_max <= broker::batch_bytes_max);
 
@@ -33,7 +36,8 @@ void SendPipeline::gather(const Call& call, std::size_t messages) {
     bytes_ += form.size();
     messages_ += messages;
     batch_.parameters.emplace_back("entry." + std::to_string(gathered()), std::move(form));
-    if (messages_ >= full_messages || bytes_ >= full_bytes) send_gathered();
+    const auto full = entries_.size() < several_requests ? full_messages : long_messages;
+    if (messages_ >= full || bytes_ >= full_bytes) send_gathered();
 }
 
 void SendPipeline::send_gathered() {

@@ -25,7 +25,7 @@ def lines_of(cmq, name):
 
 
 def bodies(cmq, queue):
-    return [one["body"] for one in cmq.json("queue", "peek", queue)["messages"]]
+    return [one["body"] for one in cmq.json("queue", "peek", queue, statuses=[0, 4])["messages"]]
 
 
 @pytest.mark.usefixtures("broker")

@@ -89,7 +89,7 @@ def test_refused_lines_leave_the_others_in_shared_commits(site, scheme, has_grou
     assert process.returncode == 10, errors
     assert commits(site) - before < 100
     assert bodies_in(site, queue) == [number for number in numbers if number not in refused]
-    assert "10350" not in site.cmq(f"doctor {queue} -o json", statuses=[0, 1])
+    assert "10350" not in site.cmq("doctor -o json", statuses=[0, 1])
 
 
 def test_queue_stays_full(site):
