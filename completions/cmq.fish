@@ -550,7 +550,7 @@ complete -c cmq -n '__cmq_begins send' -l transaction -d 'hide the message from 
 complete -c cmq -n '__cmq_begins send' -l results -d 'wait until workers have processed the messages, and print their outputs in the order of the input, instead of ids; the queue needs --results on; implied by --ticket, --detach, --halt and --attempts'
 complete -c cmq -n '__cmq_begins send' -l attempts -x -d 'number of runs after which a job fails permanently, in a queue without a dead-letter queue, 1 to 1000'
 complete -c cmq -n '__cmq_begins send' -l redeliveries -x -d 'how many times a job may be redelivered without using an attempt when no worker reports a run, for example because a worker or broker dies, 0 to 100'
-complete -c cmq -n '__cmq_begins send' -l supersede -d 'then cancel the older messages of this --group that nobody has received; needs a FIFO queue'
+complete -c cmq -n '__cmq_begins send' -l supersede -d 'then cancel the older messages of this --group; a running one finishes, but is not retried; needs a FIFO queue'
 complete -c cmq -n '__cmq_begins send' -l halt -x -d 'cancel the remaining jobs once this many have failed their last attempt (for a single attempt, use send --attempts 1; with a dead-letter queue, use queue set --max-receives 1), 1 to 1000000000'
 complete -c cmq -n '__cmq_begins send' -l unordered -d 'print each result as soon as its job has ended'
 complete -c cmq -n '__cmq_begins send' -l await-reader -d 'wait until all results were read from the pipe (the default for an unnamed ticket)'
