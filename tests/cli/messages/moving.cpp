@@ -207,7 +207,7 @@ TEST_SUITE("cli") {
             CHECK(redrive(words) == "1 2\n10");
             CHECK(good(broker, {"receive", "q", "--drain"}).out == "failed\n");
         }
-        CHECK(has(broker.cmq({"queue", "redrive", "d"}).out, "2 uncommitted"));
+        CHECK(has(broker.cmq({"queue", "redrive", "d"}).with_status({10}).out, "2 uncommitted"));
         good(broker, {"send", "d", "direct"});
         CHECK(broker.cmq({"queue", "drain", "d", "q"}).status == 10);
         CHECK(good(broker, {"receive", "q", "--drain"}).out == "direct\n");

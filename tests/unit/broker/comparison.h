@@ -498,8 +498,8 @@ private:
             some.push_back({Sequence{message.sequence}, message.id});
         }
         if (kind == 1) return RedriveSelected{name, some};
-        if (kind == 2 && some.size() % 2 == 0 && state_->format() >= format_22 &&
-            name != std::string_view(model_backlog))
+        if (kind == 2 && some.size() % 2 == 0 && state_->format() >= format_22 && !is_named_ &&
+            !has_history_ && name != std::string_view(model_backlog))
             return CancelMessage{name, some.back().id, {}, false, some.back().sequence.value};
         if (kind == 2) return DeleteSelected{name, some, random_.below(3) == 0};
         if (some.size() >= 7)
@@ -897,7 +897,9 @@ private:
         for (const auto& job : queue.jobs)
             if (!state_->live(job.body.index)) note("a result is not live", action);
         // What comes back to this one may wait or go elsewhere, when its time has come.
-        const auto ahead = name == retried || has_results_ ? 0 : random_.below(20'000);
+        const bool may_leave = name == retried || has_results_ ||
+                               std::ranges::any_of(queue.messages, &ModelMessage::is_superseded);
+        const auto ahead = may_leave ? 0 : random_.below(20'000);
         const auto later = now_ + std::chrono::milliseconds(ahead);
         (void)queue.pass(later);
         compare("view", describe(ask(name, GetQueue{name}, later)), describe(queue.view(later)),
