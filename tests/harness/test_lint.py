@@ -95,8 +95,8 @@ def test_a_pass_is_cached_until_an_included_file_changes(project):
 
 
 def test_the_files_of_a_release_are_checked_only_if_they_or_the_linter_differ(project):
-    clang_tidy = runpy.run_path(str(ROOT / "tests/tidy/lint.py"))["CLANG_TIDY"]
-    version = re.search(r"version (\S+)", project.execute(clang_tidy, "--version").stdout)[1]
+    clang = runpy.run_path(str(ROOT / "tests/tidy/lint.py"))["CLANG"]
+    version = re.search(r"version ([\d.]+)", project.execute(clang, "--version").stdout)[1]
     project.write("released.h", INTEGER_DIVISION)
     for tag, installed in {"older": "1.0.0", "release": version}.items():
         project.write("third_party/clang_tidy.sh", f"install clang-tools={installed}\n")

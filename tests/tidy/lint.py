@@ -71,7 +71,8 @@ def passed_in(release: str) -> set[str]:
     files = set(git("ls-tree", "-r", "--name-only", release))
     unchanged = files - set(git("diff", "--name-only", "--no-renames", release, "--"))
     installer = output_of("git", "show", f"{release}:{INSTALLER}") if INSTALLER in files else ""
-    version = re.search(r"version ([\d.]+)", output_of(CLANG_TIDY, "--version"))[1]
+    # clang-tidy prints the version of LLVM's library, which may be newer than its own package.
+    version = re.search(r"version ([\d.]+)", output_of(CLANG, "--version"))[1]
     if ".clang-tidy" in unchanged and f"clang-tools={version}" in installer.split():
         return unchanged
     print(f"lint: checking all new files, as {release} has another version or other settings of clang-tidy", flush=True)
