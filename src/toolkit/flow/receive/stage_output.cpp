@@ -67,7 +67,7 @@ Status StageOutput::check_lines(std::int64_t bytes_max) const {
     for (auto rest = lines_; !rest.empty();) {
         const auto line = take_output_line(rest);
         const auto refusal = [&](const std::string& reason) {
-            const auto number = 1 + std::count(lines_.data(), line.data(), '\n');
+            const auto number = 1 + std::count(lines_.begin(), line.begin(), '\n');
             return fail(Code::invalid, "line " + std::to_string(number) + reason);
         };
         if (line.empty()) break;
