@@ -92,6 +92,8 @@ struct Options {
     std::optional<RecentEvents> strict{};
     /// Only the broker's own user and root may do without a valid signature.
     bool own_user_only = false;
+    /// Returns whether a new queue gets automatic history. If null, no queue does.
+    std::function<bool()> keeps_history{};
 };
 
 struct ActionNames {

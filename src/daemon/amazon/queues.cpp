@@ -278,6 +278,9 @@ Next create_queue(Talk& talk) {
     broker::CreateQueue create{queue, given};
     create.attributes.max_message_bytes =
         given.max_message_bytes.value_or(broker::max_message_bytes.most);
+    // In development, this lets people look at what a faulty consumer has deleted.
+    if (talk.options->keeps_history && talk.options->keeps_history())
+        create.attributes.rewind_auto = true;
     for (const auto* name : {"tags", "Tags"}) {
         const auto tags = CMQ_TRY(talk.input().map_of_texts(name));
         CMQ_TRY(add_tags(talk, create.attributes, tags, {}));
@@ -385,8 +388,9 @@ Next set_queue_attributes(Talk& talk) {
     CMQ_TRY(talk.permits(broker::SetQueueAttributes{queue, changes}));
     return ask_for_queue(
         talk, queue, [&talk, queue, changes](const QueueView& view) mutable -> Next {
-            // Queues that `cmq` creates can be rewound, for no longer than their retention.
-            if (changes.retention && view.attributes.rewind > *changes.retention)
+            // A named rewind period must not exceed the retention. An automatic one follows it.
+            const auto& present = view.attributes;
+            if (changes.retention && !present.rewind_auto && present.rewind > *changes.retention)
                 changes.rewind = changes.retention;
             return if_allowed(talk, queue, changes,
                               finish_with(broker::Command{

@@ -7,6 +7,7 @@
 #include <future>
 #include <semaphore>
 
+#include "api/attributes.h"
 #include "auth/stored_secrets.h"
 #include "base/log_output.h"
 #include "base/text.h"
@@ -392,10 +393,12 @@ bool Node::responds(std::chrono::microseconds patience) const {
 
 Status Node::create_queue(const std::string& name) {
     const auto& keys = parts_->options.keys;
-    const broker::AttributeChanges attributes{.max_message_bytes = broker::new_message_bytes,
-                                              .retention = broker::new_retention,
-                                              .rewind = broker::usual_rewind,
-                                              .any_range = true};
+    broker::AttributeChanges attributes{.max_message_bytes = broker::new_message_bytes,
+                                        .retention = broker::new_retention,
+                                        .rewind = broker::usual_rewind,
+                                        .any_range = true,
+                                        .rewind_auto = true};
+    broker::drop_optional_rewind_auto(attributes, parts_->router->format());
     const auto create = [&] {
         const broker::Command command{keys.empty() ? broker::Namespace{1} : keys.front().space,
                                       broker::CreateQueue{name, attributes}};

@@ -120,6 +120,8 @@ Status Node::Parts::start_listeners() {
     amazon_options.own_user_only = options.own_user_only;
     if (!options.push.private_networks) amazon_options.refuses_host = net::is_private_host;
     if (options.strict_aws) amazon_options.strict = recent_events(service->faults, *engine, clock);
+    if (options.dev && !options.strict_aws)
+        amazon_options.keeps_history = [this] { return router->format() >= broker::format_22; };
     amazon_api =
         std::make_unique<server::AmazonApi>(std::move(amazon_options), keyring, *service, *loops);
     check_backs = std::make_unique<server::CheckBacks>(

@@ -1,5 +1,6 @@
 #include "server/rewrites.h"
 
+#include "api/attributes.h"
 #include "api/webhook.h"
 #include "base/hash.h"
 #include "broker/codec.h"
@@ -34,6 +35,16 @@ std::optional<broker::Refusal> complete_edit(broker::EditMessage& edit,
 }
 
 }  // namespace
+
+void adapt_rewind(broker::Action& action, broker::FormatVersion format) {
+    const auto adapt = [format](auto* command) {
+        if (command) broker::drop_optional_rewind_auto(command->attributes, format);
+    };
+    adapt(std::get_if<broker::CreateQueue>(&action));
+    adapt(std::get_if<broker::SetQueueAttributes>(&action));
+    adapt(std::get_if<broker::Subscribe>(&action));
+    adapt(std::get_if<broker::SetSubscription>(&action));
+}
 
 broker::SetSubscription* redacted_change_in(cluster::Call& call) {
     auto* command = std::get_if<broker::Command>(&call.what);

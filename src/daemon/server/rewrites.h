@@ -5,6 +5,9 @@
 
 namespace cmq::server {
 
+/// Lets a request that offers a period in place of automatic history succeed in an older `format`.
+void adapt_rewind(broker::Action& action, broker::FormatVersion format);
+
 /// Returns `call`'s command if it gives a subscription a redacted URL (ending in "***"); else null.
 broker::SetSubscription* redacted_change_in(cluster::Call& call);
 /// Submits a subscription update that contains a redacted URL (one ending in "***"). If that URL

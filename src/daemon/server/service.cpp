@@ -296,6 +296,8 @@ void Service::submit(const Shared& exchange, protocol::Call&& call) {
         asked.label = call.label || !exchange->session ? call.label : exchange->session->label;
     exchange->crosses_namespaces = namespace_of_call(asked) != request.client->space;
     if (call.for_development) reported_reads_.clear();  // It may advance the clock.
+    if (auto* command = std::get_if<broker::Command>(&asked.what))
+        adapt_rewind(command->action, router.format());
     if (redacted_change_in(asked)) return submit_redacted_change(exchange, std::move(asked));
     if (edit_in(asked)) return submit_edit(exchange, std::move(asked));
     exchange->borrow_call(asked);

@@ -32,6 +32,15 @@ TEST_SUITE("unit/node") {
             CHECK(options.group.flush_log_bytes == 2 * mebibyte);
             CHECK(options.group.disk_reserve_bytes == 4 * mebibyte);
         }
+        THEN("automatic history gets an eighth of the disk, up to a limit") {
+            CHECK(fitting(400 * mebibyte).group.history_bytes == 50 * mebibyte);
+            CHECK(fitting(100 * gibibyte, 0).group.history_bytes == 100 * gibibyte / 8);
+            CHECK(fitting(1'000 * gibibyte).group.history_bytes == 16 * gibibyte);
+            engine::Options development;
+            development.group.development = true;
+            node::fit_into(100 * gibibyte, {}, development);
+            CHECK(development.group.history_bytes == gibibyte);
+        }
         GIVEN("a reserve that somebody asked for") {
             CHECK(fitting(100 * gibibyte, 5 * gibibyte).group.disk_reserve_bytes == 5 * gibibyte);
             THEN("it has room for two segments, which the log needs to go on") {

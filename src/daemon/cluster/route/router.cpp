@@ -139,7 +139,8 @@ std::optional<broker::Refusal> refusal_at(const Routing::Next& next, const Erran
 /// Queues that look empty may hold the space that a send lacks.
 broker::Answer with_rewind_note(broker::Answer answer, const engine::Engine& engine) {
     if (answer.outcome.error().field.starts_with(broker::files_missing_note)) return answer;
-    if (engine.figures().group.state.rewindable > 0)
+    const auto counts = engine.figures().group.state;
+    if (counts.rewindable > counts.added_history)  // Added history counts for no quota, and yields.
         answer.outcome.error().field += broker::rewind_note;
     return answer;
 }

@@ -168,15 +168,30 @@ DiskLevel Consensus::disk_level() const {
 }
 
 /// A node that only takes a backup never makes a send fail, so its disk does not count.
+bool Consensus::takes_backup(raft::NodeId node) const {
+    return std::ranges::any_of(group_.state.nodes(), [node](const broker::NodeEntry& row) {
+        return row.node == node && broker::is_backup_node(row);
+    });
+}
+
 bool Consensus::is_any_disk_near_reserve() const {
     if (group_.disk.nears_reserve()) return true;
     return std::ranges::any_of(raft_.leading.peers, [this](const raft::Peer& peer) {
-        if (!near_reserve_.contains(peer.id)) return false;
-        if (group_.now() >= peer.heard + raft_.options.election) return false;
-        return std::ranges::none_of(group_.state.nodes(), [&](const broker::NodeEntry& row) {
-            return row.node == peer.id && broker::is_backup_node(row);
-        });
+        const auto disk = peer_disks_.find(peer.id);
+        if (disk == peer_disks_.end() || !disk->second.nears_reserve) return false;
+        return group_.now() < peer.heard + raft_.options.election && !takes_backup(peer.id);
     });
+}
+
+/// A replica that is down still counts, because it must store the history when it returns.
+std::optional<std::uint64_t> Consensus::exceeded_history_budget(std::uint64_t used_bytes) const {
+    auto least = std::min(used_bytes, group_.options.history_bytes);
+    for (const auto& peer : raft_.leading.peers) {
+        const auto disk = peer_disks_.find(peer.id);
+        const auto budget = disk == peer_disks_.end() ? 0 : disk->second.history_bytes;
+        if (budget != 0 && budget < least && !takes_backup(peer.id)) least = budget;
+    }
+    return least < used_bytes ? std::optional(least) : std::nullopt;
 }
 
 /// A log that lost what was durable may have lost a vote or an acknowledgement (D3b, D13).
@@ -191,11 +206,7 @@ bool Consensus::listens_to(const FromPeer& event) {
             if (!group_.formats.heard(node, event.note->knows)) return false;
             low_disks_.erase(node);
             if (event.note->disk != DiskLevel::ample) low_disks_.emplace(node, *event.note);
-            if (event.note->nears_reserve) {
-                near_reserve_.insert(node);
-            } else {
-                near_reserve_.erase(node);
-            }
+            peer_disks_[node] = {event.note->nears_reserve, event.note->history_bytes};
             return true;
         case JournalWatch::Verdict::ignore:
             log::error("node_lost_writes",
@@ -222,6 +233,7 @@ JournalNote Consensus::note_for(raft::NodeId to) const {
     note.label = label();
     if (group_.options.disk_floor_bytes > 0) note.disk = disk_level();
     note.nears_reserve = group_.disk.nears_reserve();
+    note.history_bytes = group_.options.history_bytes;
     if (group_.disk.is_full()) note.stored_bytes = group_.state.shard().stored_bytes();
     if (!raft::is_plain(raft_.configuration())) make_room_for_label(note);
     return note;

@@ -8,7 +8,7 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <set>
+#include <optional>
 #include <vector>
 
 #include "engine/core/context.h"
@@ -44,6 +44,9 @@ public:
     const std::map<raft::NodeId, JournalNote>& low_disks() const { return low_disks_; }
     /// Returns whether the disk of this node, or of a replica that it leads, nears its reserve.
     bool is_any_disk_near_reserve() const;
+    /// Returns the smallest budget for automatic history among this node and the replicas that it
+    /// leads, if that budget is below `used_bytes`.
+    std::optional<std::uint64_t> exceeded_history_budget(std::uint64_t used_bytes) const;
 
     void step(const raft::Input& input);
     void tick();  // if it is time
@@ -61,6 +64,13 @@ public:
     JournalNote note_for(raft::NodeId to) const;
 
 private:
+    /// What another node said about its disk in its latest note.
+    struct PeerDisk {
+        bool nears_reserve = false;
+        std::uint64_t history_bytes = 0;  // 0 if the note's format has no budget
+    };
+
+    bool takes_backup(raft::NodeId node) const;
     void hand_out(raft::Output output);
     void write(raft::Output& output);
     void load(const raft::Load& wanted);
@@ -75,7 +85,7 @@ private:
     std::deque<std::uint64_t> writing_;  // bytes of the bodies in each write job not answered
     Callbacks<bool> confirms_;           // requests that must know whether we still lead
     std::map<raft::NodeId, JournalNote> low_disks_;
-    std::set<raft::NodeId> near_reserve_;  // by their latest notes
+    std::map<raft::NodeId, PeerDisk> peer_disks_;
 };
 
 }  // namespace cmq::engine

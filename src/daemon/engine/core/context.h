@@ -65,6 +65,8 @@ struct GroupOptions {
     broker::FormatVersion newest_format = broker::newest_format();  // that this program knows
     Planted planted = Planted::none;
     int timer_speedup = 1;  // see node::Options
+    /// This node's budget for automatic history. The smallest budget of a shard's replicas applies.
+    std::uint64_t history_bytes = UINT64_MAX;
 };
 
 /// Read by other threads while the group works.

@@ -1,5 +1,6 @@
 // engine/core/disk_space.h: what a node does when its disk is nearly full, or full (D14).
 //
+//     at any time         the leader trims automatic history to its budget (broker::TrimHistory)
 //     near the reserve    the leader gives up the added history (broker::EndAddedHistory), and
 //                         each node its traces
 //     below the reserve   sends are refused; deletes, receives and consensus go on

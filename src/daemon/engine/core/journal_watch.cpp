@@ -18,6 +18,7 @@ void binary_fields(auto& visit, MaybeConst<JournalNote> auto& v) {
     visit.since(broker::shard_format, v.label.shard, v.label.epoch);
     visit.since(broker::ledger_format, v.disk, v.stored_bytes);
     visit.since(broker::format_20, v.nears_reserve);
+    visit.since(broker::format_22, v.history_bytes);
 }
 
 void encode(const JournalNote& note, Encoder& out) {

@@ -40,6 +40,7 @@ struct JournalNote {
     DiskLevel disk = DiskLevel::ample;  // see Consensus::disk_level
     std::uint64_t stored_bytes = 0;     // of the sender's messages, if its disk is full
     bool nears_reserve = false;         // the sender's own disk; sent since broker::format_20
+    std::uint64_t history_bytes = 0;    // the sender's budget; sent since broker::format_22
 };
 /// Chooses a layout with the label, which must go along even while the state is older than shards.
 void make_room_for_label(JournalNote& note);

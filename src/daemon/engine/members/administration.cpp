@@ -20,6 +20,8 @@ constexpr std::chrono::milliseconds member_interval{50};
 constexpr std::chrono::seconds tell_pause{1};
 /// The broker records deletions to the second, so it could not give up history more often.
 constexpr std::chrono::seconds history_interval{1};
+/// How often the leader plans a trim while history exceeds the budget. A plan reads every queue.
+constexpr std::chrono::milliseconds trim_interval{250};
 
 /// Tells the operator of an upgraded broker that some objects may still drop or refuse messages.
 void log_old_limits(const broker::State::OldLimits& counts) {
@@ -81,6 +83,7 @@ void Administration::advance() {
         change_members();
         repair_query_limits();
         end_added_history();
+        trim_history();
         digests_.advance();
     }
     end_transfers();
@@ -90,8 +93,9 @@ void Administration::advance() {
 std::optional<Steady> Administration::next_wake() const {
     if (membership_.is_busy()) return group_.now() + member_interval;
     if (raft::leader(consensus_.raft()) == raft::NodeId{}) return tell_again_;
-    if (end_history_again_ != Steady::max() && needs_disk_space()) return end_history_again_;
-    return std::nullopt;
+    const auto wake = std::min(needs_disk_space() ? end_history_again_ : Steady::max(),
+                               budget_to_trim_to() ? trim_again_ : Steady::max());
+    return wake == Steady::max() ? std::nullopt : std::optional(wake);
 }
 
 void Administration::submit(ClusterRequest request, Continuation done) {
@@ -472,6 +476,25 @@ void Administration::end_added_history() {
         end_history_again_ = group_.now() + history_interval;
     };
     commands_.enqueue(broker::Command{{}, broker::EndAddedHistory{}}, Origin{ended, {}, 0});
+}
+
+/// Returns the budget of automatic history, if this node leads and the history may exceed it.
+std::optional<std::uint64_t> Administration::budget_to_trim_to() const {
+    if (!commands_.is_open() || group_.stops) return std::nullopt;
+    return consensus_.exceeded_history_budget(group_.state.counts().added_history_cost);
+}
+
+/// Keeps automatic history within the smallest budget of the shard's replicas. The state chooses
+/// what to give up, and leaves out the queues in which an earlier trim is still being swept.
+void Administration::trim_history() {
+    const auto budget = budget_to_trim_to();
+    if (!budget || group_.now() < trim_again_) return;
+    auto trim = group_.state.plan_trim(*budget, group_.time.now());
+    const auto pause = [this] { trim_again_ = group_.now() + trim_interval; };
+    if (trim.cuts.empty()) return pause();
+    trim_again_ = Steady::max();
+    commands_.enqueue(broker::Command{{}, std::move(trim)},
+                      Origin{[pause](const broker::Answer&) { pause(); }, {}, 0});
 }
 
 /// A raise that is refused, because an earlier entry has added a node, is made again.

@@ -74,6 +74,8 @@ private:
     void repair_query_limits();
     bool needs_disk_space() const;
     void end_added_history();
+    std::optional<std::uint64_t> budget_to_trim_to() const;
+    void trim_history();
     void end_transfers();
     void give_up_lead();
 
@@ -100,6 +102,7 @@ private:
     bool checks_query_limits_ = true;  // false while a repair is under way, and once none is needed
     Steady tell_again_;                // when to tell silent nodes once more where this one is
     Steady end_history_again_;         // Steady::max() while EndAddedHistory is under way
+    Steady trim_again_;                // Steady::max() while TrimHistory is under way
 };
 
 }  // namespace cmq::engine

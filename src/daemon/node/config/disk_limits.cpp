@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "api/limits.h"
 #include "base/text.h"
 #include "engine/storage/stores.h"
 #include "engine/storage/track_files.h"
@@ -88,6 +89,9 @@ void fit_into(std::uint64_t usable, std::optional<std::uint64_t> reserve_bytes,
         stays_small ? 2 * log.grow_bytes : std::max(log.segment_bytes / 2 * 3, headroom_bytes_min);
     group.disk_floor_bytes = log.headroom_bytes + log.segment_bytes;
     group.track_bytes = std::min(usable / 16, group.development ? dev_track_bytes_max : usable);
+    group.history_bytes = std::min(
+        usable / broker::history_disk_divisor,
+        group.development ? broker::development_history_bytes_max : broker::history_bytes_max);
     group.track_free_bytes = std::max(2 * group.disk_reserve_bytes, group.disk_floor_bytes);
 }
 

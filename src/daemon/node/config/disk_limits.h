@@ -26,7 +26,7 @@ Status check_disk(store::Files& files, const std::filesystem::path& data);
 Result<std::uint64_t> usable_bytes(store::Files& files, const std::filesystem::path& data);
 
 /// Sets the limits in `options`. Without `reserve_bytes`, the reserve is an eighth of `usable`, at
-/// most 1 GiB.
+/// most 1 GiB. Automatic history gets another eighth: at most 16 GiB, or 1 GiB in development.
 void fit_into(std::uint64_t usable, std::optional<std::uint64_t> reserve_bytes,
               engine::Options& options);
 
