@@ -32,6 +32,9 @@ public:
     void note_owners(const broker::Owners& owners) {
         for (auto& shop : shops_) shop.note_owners(owners);
     }
+    void use_automatic_history() {
+        for (auto& shop : shops_) shop.use_automatic_history();
+    }
     bool drain();  // True: every queue is empty
     std::optional<std::string> verdict(bool drained) const;
 

@@ -76,6 +76,7 @@ Fleet::Fleet(std::uint64_t seed, Options options)
             ask(number, std::move(request), std::move(done));
     };
     customers_ = std::make_unique<Customers>(seed + 1, clock_, coverage_, ask_any, true);
+    if (options_.history_bytes != 0) customers_->use_automatic_history();
     add_node(fleet_entry(broker::node_id(1, 1), "first", zone_in_turn(0, options_.zones)));
     settings(1).first.voters = {id(1)};
     start(1);
@@ -103,6 +104,8 @@ void Fleet::add_node(const broker::NodeEntry& self) {
     added.settings = fleet_settings(options_);
     added.settings.self = self.node;
     added.settings.group.self = self;
+    if (options_.history_bytes != 0)
+        added.settings.group.history_bytes = options_.history_bytes * (1 + count() % 3);
     added.wire();
 }
 

@@ -36,6 +36,9 @@ public:
         bool forgets = false;          // the log is kept for nobody, so states are sent
         bool customers = true;         // false: only the test asks
         std::uint64_t disk_bytes = 0;  // that each node reports; 0: plenty
+        /// The budget for automatic history of every third node; the others have two or three times
+        /// as much. Unless it is 0, the customers' queue with rewinds keeps automatic history.
+        std::uint64_t history_bytes = 0;
     };
     Fleet(std::uint64_t seed, Options options);
     ~Fleet();

@@ -118,8 +118,10 @@ private:
 
 /// Seven nodes are enough for one split and a spare, ten for two splits.
 Totals run_story(std::uint64_t seed) {
-    Fleet fleet(seed,
-                {.nodes = seed % 3 == 0 ? 10U : 7U, .troubles = true, .forgets = seed % 4 == 1});
+    Fleet fleet(seed, {.nodes = seed % 3 == 0 ? 10U : 7U,
+                       .troubles = true,
+                       .forgets = seed % 4 == 1,
+                       .history_bytes = seed % 5 < 2 ? 16'384U : 0U});
     Operator person(fleet, seed + 2);
     std::optional<std::string> problem = "the time until healing cannot be set";
     if (!fleet.grow() || fleet.set({.heal_after = seed % 2 == 0 ? 3 : 10})) {

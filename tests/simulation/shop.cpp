@@ -73,7 +73,8 @@ Shop::Shop(Kind kind, std::uint64_t seed, Counter& counter)
 void Shop::open() {
     broker::CreateQueue create{kind_.queue, {}};
     create.attributes.visibility_timeout = hide.count();
-    if (kind_.rewinds) create.attributes.rewind = kind_.rewind_period.count();
+    if (kind_.rewinds && is_automatic_) create.attributes.rewind_auto = true;
+    if (kind_.rewinds && !is_automatic_) create.attributes.rewind = kind_.rewind_period.count();
     if (kind_.is_ranked) create.attributes.priorities = create.attributes.fair = true;
     const auto opened = [this] { open_ = true; };
     if (!kind_.is_fed) return open_by(create, broker::Reason::queue_exists, opened);
@@ -325,22 +326,26 @@ void Shop::rewind() {
         [this, asked, back, to, by](const broker::Answer& answer) {
             if (!answer.outcome) return;
             check::RewindAcknowledged event{{asked, counter_.now()}, asked - back, by};
-            if (by == check::RewindBy::send) return checker_.add(event);
+            if (by == check::RewindBy::send)
+                return is_automatic_ ? confirm_rewind(by, to, event) : checker_.add(event);
             // A deletion from before an upgrade counts as made at the time of the send.
             first_restore_ = std::min(first_restore_, counter_.now());
             if (event.from < first_restore_) event.by = check::RewindBy::send;
-            confirm_restore(to, event);
+            confirm_rewind(by, to, event);
         },
         [] {});
 }
 
-/// A leader ends the added history when a disk is nearly full. So all messages must come back only
-/// if the queue still says that its history is complete.
-void Shop::confirm_restore(Stamp since, const check::RewindAcknowledged& event) {
+/// A leader ends the added history when a disk is nearly full, and trims automatic history. So all
+/// messages must come back only if the queue still says that its history is complete.
+void Shop::confirm_rewind(check::RewindBy by, Stamp to, const check::RewindAcknowledged& event) {
     const auto name = std::make_shared<std::string>(kind_.queue);
+    const auto question = by == check::RewindBy::send
+                              ? broker::Question{broker::PeekRewind{*name, to}}
+                              : broker::Question{broker::PeekRestore{*name, to}};
     counter_.call(
         Operation::describe_queue,
-        engine::Look{broker::Query{broker::Namespace{1}, broker::PeekRestore{*name, since}}, name},
+        engine::Look{broker::Query{broker::Namespace{1}, question}, name},
         [this, event](const broker::Answer& answer) {
             if (!answer.outcome) return;
             const auto& peeked = std::get<broker::RewindPeeked>(*answer.outcome);

@@ -49,6 +49,7 @@ public:
     Shop(Kind kind, std::uint64_t seed, Counter& counter);
 
     const Kind& kind() const { return kind_; }
+    void use_automatic_history() { is_automatic_ = true; }  // if it rewinds; before `open`
     void open();
     bool is_open() const { return open_; }
     /// Once its topic and its queue are in different shards, messages arrive after their answer.
@@ -83,7 +84,7 @@ private:
     void sent(Parcel& parcel, const broker::Answer& answer);
     void send_lost(const std::shared_ptr<Parcel>& parcel);
     void give_up(Parcel& parcel);
-    void confirm_restore(Stamp since, const check::RewindAcknowledged& event);
+    void confirm_rewind(check::RewindBy by, Stamp to, const check::RewindAcknowledged& event);
     void received(const broker::Answer& answer, check::Span span, std::chrono::seconds wait,
                   bool by_sqs);
     void take(const broker::Delivery& delivery, std::string_view body, check::Span span,
@@ -97,7 +98,7 @@ private:
     std::mt19937_64 chance_;
     Counter& counter_;
     check::Checker checker_;
-    bool open_ = false;
+    bool open_ = false, is_automatic_ = false;
     struct Producer {
         std::uint64_t sent = 0;
         bool busy = false;

@@ -100,12 +100,15 @@ class Cluster:
                 self.join()
             self.settle()
 
+    def new_node(self, *options, **settings):
+        return Broker(self.cmq, *options, **settings)
+
     def join(self):
         count = len(self.nodes)
         token = count and self.cmq("cluster", "token").strip()
         joining = ["--join", self.nodes[0].url("https"), "--token", token] if count else []
         options = [*self.options, "--zone", "abc"[count % 3]]
-        node = Broker(self.cmq, *options, *joining, name=f"node{count}", variables=self.variables)
+        node = self.new_node(*options, *joining, name=f"node{count}", variables=self.variables)
         del node.options[len(node.options) - len(joining):]  # It joins only once.
         self.nodes.append(node.ready() if count else node.use())
         self.cmq.environment["CMQ_ENDPOINT"] = ",".join(node.url("https") for node in self.nodes)

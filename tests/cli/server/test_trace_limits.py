@@ -1,12 +1,10 @@
 """The traces of a development broker are true, and never take the room of messages."""
 
 import os
-from pathlib import Path
 
 import pytest
 
-from broker import CLIENT_VARIABLES, Broker
-from needs import need_to_run
+from small_disks import SmallDiskBroker
 
 DISK_BYTES = 80 << 20
 
@@ -23,28 +21,12 @@ def test_a_large_request_is_in_the_trace_of_each_of_its_messages(cmq, tracing, s
     cmq("trace", int(ids[-1]) + 1, statuses=[4])
 
 
-def on_small_disk(cmq):
-    """Starts a broker on a disk that only it has mounted, and returns its data directory as others reach it."""
-    unshare = ["unshare", "--map-root-user", "--mount"]
-    need_to_run([*unshare, "true"], "user and mount namespaces")
-    mounting = f'mkdir broker; mount -t tmpfs -o size={DISK_BYTES},mode=700 none broker; exec "$@"'
-    broker = Broker(cmq, launcher=[*unshare, "sh", "-ec", mounting, "sh"]).ready()
-    data = Path(f"/proc/{broker.process.pid}/cwd/broker")
-    for key in "ca_file", "secret_key_file":
-        copy = cmq.home / key
-        copy.touch(0o600)
-        copy.write_bytes((data / "identity" / Path(broker.ports[key]).name).read_bytes())
-        broker.ports[key] = copy
-    cmq.environment.update({variable: broker.ports[key] for variable, key in CLIENT_VARIABLES.items()})
-    return data
-
-
 @pytest.mark.parametrize("queue, batch, count", [
     ("plain", 10, 100_000 if os.environ.get("CMQ_TEST_OPTIMIZED") != "0" else 20_000),
     *(pytest.param(queue, batch, 1_000_000, marks=pytest.mark.long("chaos"))
       for queue in ("plain", "amazon") for batch in (1, 10))])
 def test_a_small_disk_carries_any_number_of_round_trips(cmq, queue, batch, count):
-    data = on_small_disk(cmq)
+    data = SmallDiskBroker(cmq, disk_bytes=DISK_BYTES).use().disk
     cmq("queue", "create", "plain", "--rewind", "0s")
     cmq("apply", "-", stdin="{rules: amazon, queues: {amazon: {}}}")
     first = cmq("send", queue, "first").strip()
