@@ -79,6 +79,8 @@ void fields(auto& visit, Extends<QueueView> auto& queue) {
     visit(20, "purgedMsgNum", queue.purged);
     visit(21, "allGroupsBlocked", queue.is_blocked);
     visit(22, "restoring", queue.is_restoring, Shown::if_set);
+    visit({23, Since{21}}, "rewindSinceTimeMs", queue.history_since);
+    visit({24, Since{21}}, "rewindBytes", queue.history_bytes);
     if (visit.has("undecidedMsgNum", queue.transactions.has_value()))
         visit(13, "undecidedMsgNum", queue.undecided);
     visit(12, "transactionPolicy", queue.transactions);
@@ -176,6 +178,9 @@ void subscription_fields(auto& visit, auto& queue, auto& view) {
     visit(22, "deadLetterMsgNum", view.dead_lettered);
     visit("dropList", view.queue.drops);
     visit("failureSummary", view.queue.failures);
+    visit("rewindMsgNum", view.queue.rewindable, Shown::if_set);
+    visit("rewindSinceTimeMs", view.queue.history_since);
+    visit("rewindBytes", view.queue.history_bytes);
     visit.computed(view, view.attributes);  // adds hashes of the webhook's headers and password
     visit(19, "filterPolicy", view.policy, Shown::if_set | Shown::free_text);
     visit(20, "filterBody", view.policy_of_body, Shown::if_set);

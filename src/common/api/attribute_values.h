@@ -81,6 +81,9 @@ struct AttributeChanges {
     // Since format version 17.
     std::optional<std::int64_t> burst{};         // the rate limit's burst size, in deliveries
     std::optional<std::string_view> accepted{};  // the kinds of finding that `cmq doctor` omits
+    /// Whether the broker decides how much history to keep (`--rewind auto`); if true, `rewind` is
+    /// ignored. Since format version 22.
+    std::optional<bool> rewind_auto{};
 };
 /// Returns the oldest format version that can encode `changes`.
 FormatVersion version_of(const AttributeChanges& changes);
@@ -120,6 +123,7 @@ struct SubscriptionChanges {
     /// The kinds of finding that `cmq doctor` omits. Since format version 17.
     std::optional<std::string_view> accepted{};
     std::optional<std::int64_t> rewind{};  // as for a queue. Since format version 20
+    std::optional<bool> rewind_auto{};     // as for a queue. Since format version 22
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
@@ -156,6 +160,8 @@ struct Attributes {
     std::int64_t pause = 0;
     std::int64_t burst = 0;  // the rate limit's burst size, in deliveries; 0: one second's worth
     std::string accepted{};  // the kinds of finding that `cmq doctor` omits, comma-separated
+    /// Deleted messages count towards no quota, and may be trimmed before `rewind` is over.
+    bool rewind_auto = false;
     friend bool operator==(const Attributes&, const Attributes&) = default;
 };
 
@@ -179,6 +185,7 @@ struct SubscriptionAttributes {
     std::int64_t burst = 0;   // the rate limit's burst size, in deliveries; 0: one second's worth
     std::string accepted{};   // the kinds of finding that `cmq doctor` omits, comma-separated
     std::int64_t rewind = 0;  // seconds that deleted messages are kept
+    bool rewind_auto = false;
 };
 
 /// A webhook's previous signing secret. Until it expires, pushes are signed with both secrets.

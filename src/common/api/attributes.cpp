@@ -62,6 +62,15 @@ std::optional<Refusal> change_burst(auto& attributes, const auto& changes) {
     return std::nullopt;
 }
 
+/// Returns whether `attributes` have automatic history, of `period` seconds, after `changes`.
+/// Clients write back the period that they have read, or fit it to a new retention. That must not
+/// turn automatic history into a promise.
+bool has_auto_after(const auto& attributes, const auto& changes, std::int64_t period) {
+    const auto named = changes.rewind.value_or(period);
+    return changes.rewind_auto.value_or(attributes.rewind_auto &&
+                                        (named == period || named == attributes.rewind));
+}
+
 /// The findings about one queue or subscription. Replicas must agree on this list, so another kind
 /// needs another format version.
 std::optional<Refusal> check_accepted(std::string_view kinds) {
@@ -129,6 +138,8 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
         return tl::unexpected(std::move(*refusal));
     const bool is_fifo = attributes.fifo;
     auto others = changes;
+    const auto auto_period = auto_rewind_for(changes.retention.value_or(attributes.retention));
+    others.rewind_auto = has_auto_after(attributes, changes, auto_period);
     // Another dead-letter queue makes it a new policy, which does not inherit the rules of SQS.
     if (changes.dead_letters && *changes.dead_letters != attributes.dead_letters)
         attributes.sqs_redrive = false;
@@ -139,6 +150,7 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
     if (auto refusal =
             change(changes.any_range ? queue_table : cmq_queue_table, attributes, others))
         return tl::unexpected(std::move(*refusal));
+    if (attributes.rewind_auto) attributes.rewind = auto_period;
     if (changes.max_message_bytes && !changes.sqs_sizes.has_value()) attributes.sqs_sizes = false;
     if (attributes.retention > finite_retention_max && attributes.retention != forever)
         return tl::unexpected(Refusal{Reason::out_of_range, "msgRetentionSeconds"});
@@ -171,12 +183,14 @@ tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes att
                                                       const SubscriptionChanges& changes) {
     if (changes.dead_letters == "") attributes.max_receives = 0;
     auto others = changes;
+    others.rewind_auto = has_auto_after(attributes, changes, auto_rewind);
     if (changes.max_messages == no_backlog_limit)
         attributes.max_messages = *std::exchange(others.max_messages, std::nullopt);
     if (changes.max_bytes == no_backlog_limit)
         attributes.max_bytes = *std::exchange(others.max_bytes, std::nullopt);
     if (auto refusal = change(subscription_table, attributes, others))
         return tl::unexpected(std::move(*refusal));
+    if (attributes.rewind_auto) attributes.rewind = auto_rewind;
     if (attributes.retention > finite_retention_max && attributes.retention != forever)
         return tl::unexpected(Refusal{Reason::out_of_range, "msgRetentionSeconds"});
     if (auto refusal = change_burst(attributes, changes))

@@ -37,7 +37,8 @@ inline constexpr std::array queue_numbers{
                 Unit::seconds, retention, &AttributeChanges::retention, &Attributes::retention,
                 oldest_format, 4},
     QueueNumber{"rewindSeconds", "--rewind", "rewind",
-                "how long a message can be restored after it was deleted, at most the retention",
+                "how long a message can be restored after it was deleted, at most the retention; "
+                "auto: up to three days, as far as the disk has room",
                 Unit::seconds, rewind, &AttributeChanges::rewind, &Attributes::rewind,
                 oldest_format, 5},
     QueueNumber{"maxMsgSize", "--max-message-size", "maximum body size, bytes", "maximum body size",
@@ -114,6 +115,8 @@ inline constexpr std::array queue_booleans{
                  "let senders wait for their jobs and read the workers' output, with `cmq send "
                  "--results`; off deletes uncollected results",
                  &AttributeChanges::results, &Attributes::results, ledger_format, 36},
+    QueueBoolean{"rewindAuto", "", "", "", &AttributeChanges::rewind_auto, &Attributes::rewind_auto,
+                 format_22, 56},
 };
 inline constexpr QueueTable queue_table{oldest_format, queue_numbers, queue_texts, queue_booleans};
 
@@ -181,11 +184,12 @@ inline constexpr std::array subscription_numbers{
     SubscriptionNumber{"pauseSeconds", "", "", "", Unit::seconds, pause_length,
                        &SubscriptionChanges::pause, &SubscriptionAttributes::pause, ledger_format,
                        52},
-    SubscriptionNumber{"rewindSeconds", "--rewind", "rewind",
-                       "how long a deleted message can be restored; only for a subscription that "
-                       "is read with cmq receive",
-                       Unit::seconds, rewind, &SubscriptionChanges::rewind,
-                       &SubscriptionAttributes::rewind, format_20, 55},
+    SubscriptionNumber{
+        "rewindSeconds", "--rewind", "rewind",
+        "how long a deleted message can be restored; auto: up to three days, as far "
+        "as the disk has room; only for a subscription that is read with cmq receive",
+        Unit::seconds, rewind, &SubscriptionChanges::rewind, &SubscriptionAttributes::rewind,
+        format_20, 55},
 };
 inline constexpr std::array subscription_texts{
     SubscriptionText{"deadLetterQueueName", "--dead-letter", "dead letters go to",
@@ -239,6 +243,8 @@ inline constexpr std::array subscription_booleans{
                         "apply Amazon's rules for filter policies and raw delivery",
                         &SubscriptionChanges::sns_rules, &SubscriptionAttributes::sns_rules,
                         amazon_format, 30},
+    SubscriptionBoolean{"rewindAuto", "", "", "", &SubscriptionChanges::rewind_auto,
+                        &SubscriptionAttributes::rewind_auto, format_22, 56},
 };
 inline constexpr SubscriptionTable subscription_table{topic_format, subscription_numbers,
                                                       subscription_texts, subscription_booleans};
@@ -259,6 +265,17 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
 /// The same for a subscription.
 tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes attributes,
                                                       const SubscriptionChanges& changes);
+
+/// Returns the rewind period of a queue with automatic history and this retention, in seconds.
+constexpr std::int64_t auto_rewind_for(std::int64_t kept_for) {
+    return std::min(auto_rewind, kept_for);
+}
+/// Below format_22, removes `rewind_auto` from `changes` if they name a period to use in its place,
+/// or if it is false. A request for automatic history alone remains, and is refused as too new.
+void drop_optional_rewind_auto(auto& changes, FormatVersion format) {
+    if (format < format_22 && (changes.rewind || changes.rewind_auto == false))
+        changes.rewind_auto.reset();
+}
 
 /// Whether `changes` have a number that is valid only with `any_range`.
 bool exceeds_cmq_ranges(const AttributeChanges& changes);

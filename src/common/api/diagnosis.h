@@ -137,6 +137,9 @@ struct QueueFacts {
     bool delay_fits = false;                    // The delivery delay is below the retention.
     bool retired = false;       // Holds the place of a fact that nodes of 0.7.0 send and expect.
     std::uint64_t tickets = 0;  // batches of jobs whose results it stores. Since format version 20
+    // The rewind period in seconds, and whether it is automatic. Older leaders send neither.
+    std::int64_t rewind = 0;
+    bool rewind_auto = false;
 };
 
 struct ShardFacts {

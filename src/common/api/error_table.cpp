@@ -54,7 +54,7 @@ constexpr auto error_rows = std::to_array<ErrorRow>({
     {handle_invalid, 4430, 10260, Code::not_found, "receipt handle is invalid",
      "the receipt handle is invalid, expired or already used"},
     {cannot_rewind, 6050, 10670, Code::invalid, "your queue cannot be rewinded",
-     "rewind is off for this queue", "enable it: cmq queue set NAME --rewind 1h"},
+     "rewind is off for this queue", "enable it: cmq queue set NAME --rewind auto"},
     {rewind_time, 4000, 10680, Code::invalid,
      "invalid rewind time, you can get the vaild range of that via GetQueueAttributes",
      "the queue cannot be rewound to that time", "",

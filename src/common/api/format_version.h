@@ -108,6 +108,7 @@
 //         an audit record keeps the name or description of its key
 //     22  format_22: a message can be superseded, and then gets no further delivery
 //         an audit record keeps the name or description of the key that it is about
+//         automatic history, which counts towards no quota; TrimHistory
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

@@ -26,9 +26,16 @@ inline constexpr Range visibility_timeout{1, 43'200, 30};  // s
 inline constexpr Range max_message_bytes{1'024, 1'048'576, 65'536};
 inline constexpr Range retention{60, forever, 345'600};  // s
 inline constexpr std::int64_t finite_retention_max = 10 * year;
-inline constexpr Range rewind{0, 1'296'000, 0};         // s, and at most the retention
-inline constexpr std::int64_t usual_rewind = 3'600;     // s; of queues made by `cmq` commands
-inline constexpr std::int64_t new_retention = forever;  // likewise, also of their subscriptions
+inline constexpr Range rewind{0, 1'296'000, 0};       // s, and at most the retention
+inline constexpr std::int64_t auto_rewind = 259'200;  // s; the period of automatic history
+inline constexpr std::int64_t usual_rewind = 3'600;   // s; in its place below format 22
+/// What automatic history may take on one shard, in bytes: this share of the smallest replica's
+/// disk, up to a maximum. Each message costs its size and `history_message_bytes`.
+inline constexpr std::uint64_t history_disk_divisor = 8;
+inline constexpr std::uint64_t history_bytes_max = std::uint64_t{16} << 30;
+inline constexpr std::uint64_t development_history_bytes_max = std::uint64_t{1} << 30;
+inline constexpr std::uint64_t history_message_bytes = 256;
+inline constexpr std::int64_t new_retention = forever;  // of queues and subscriptions made by `cmq`
 inline constexpr std::int64_t new_message_bytes = max_message_bytes.most;  // likewise, also topics
 inline constexpr Range delay{0, year, 0};                                  // s
 inline constexpr Range retry_delay{1, 43'200, 0};                          // s

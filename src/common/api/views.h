@@ -46,6 +46,12 @@ struct QueueView {
     /// Empty for other kinds of queue.
     std::optional<bool> is_blocked{};
     bool is_restoring = false;  // A rewind has yet to restore some of its messages.
+    /// Every message that was deleted since this time can be restored. Empty if rewind is off, or
+    /// if the time is unknown.
+    std::optional<Stamp> history_since{};
+    /// The size of the `rewindable` messages; an estimate for a queue with a named rewind period.
+    /// Empty if rewind is off.
+    std::optional<std::uint64_t> history_bytes{};
 };
 
 /// The message counts of a queue or topic, as an item of a list.

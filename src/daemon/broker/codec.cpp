@@ -99,6 +99,7 @@ constexpr std::array tagged_kinds{
     tagged_kind<EditMessage>(101),
     tagged_kind<RestoreMessages>(102),
     tagged_kind<EndAddedHistory>(103),
+    tagged_kind<TrimHistory>(104),
 };
 
 /// A command that is not in `tagged_kinds` does not compile.

@@ -78,7 +78,7 @@ struct CreateQueue {
 /// Returns the traits of a change of settings that has `check`, given those that it has without.
 inline Traits with_loss_check(Traits traits, LossCheck check) {
     if (check != LossCheck::none) traits.format = std::max(traits.format, format_20);
-    if (counts_history(check)) traits.format = format_21;
+    if (counts_history(check)) traits.format = std::max(traits.format, format_21);
     if (!is_dry(check)) return traits;
     traits.repetition = Repetition::harmless;
     traits.needs = Verb::inspect;
@@ -141,6 +141,21 @@ struct RestoreMessages {
 struct EndAddedHistory {
     Traits traits() const {
         return Traits(format_20, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::other, {}, no_payload, Role::cluster_operator);
+    }
+};
+/// Gives up the automatic history of a queue that was deleted before a second of state time.
+struct HistoryCut {
+    QueueId queue{};
+    std::uint32_t before = 0;
+};
+/// From the leader, when automatic history exceeds its budget (State::plan_trim). It skips queues
+/// that are gone, or no longer have automatic history. Since version 22.
+struct TrimHistory {
+    std::vector<HistoryCut> cuts{};
+
+    Traits traits() const {
+        return Traits(format_22, Repetition::harmful, Issuer::internal, Cost::control,
                       Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
@@ -778,7 +793,7 @@ using AnyAction =
           ChangeLayout, AdoptDirectory, BeginSplit, DecideSplit, BecomeShard, TrimShard, BeginEpoch,
           EndRecovery, PauseShard, DeliverOutbox, ConfirmOutbox, ReleaseSelected, DeleteResults,
           RetireShard, DropShard, NoteUsage, ChangeTicket, EditMessage, RestoreMessages,
-          EndAddedHistory>;
+          EndAddedHistory, TrimHistory>;
 struct Action : LargeVariant<AnyAction> {
     using LargeVariant::LargeVariant;
 };

@@ -98,6 +98,8 @@ void binary_fields(auto& visit, MaybeConst<SetQueueAttributes> auto& v) {
 void binary_fields(auto& visit, MaybeConst<DeleteQueue> auto& v) { visit(v.queue); }
 void binary_fields(auto& visit, MaybeConst<RewindQueue> auto& v) { visit(v.queue, v.to); }
 void binary_fields(auto& visit, MaybeConst<RestoreMessages> auto& v) { visit(v.queue, v.since); }
+void binary_fields(auto& visit, MaybeConst<HistoryCut> auto& v) { visit(v.queue, v.before); }
+void binary_fields(auto& visit, MaybeConst<TrimHistory> auto& v) { visit(v.cuts); }
 
 /// Omits the flag ClearQueue::resets, which is encoded in the command's type byte instead.
 void binary_fields(auto& visit, MaybeConst<ClearQueue> auto& v) { visit(v.queue); }

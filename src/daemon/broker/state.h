@@ -187,6 +187,10 @@ public:
 
     /// Returns the command that gives all replicas this one's limits; it is empty if none need it.
     RepairQueryLimits query_limits_to_repair() const;
+    /// Returns the command that brings automatic history a little below `budget` bytes. It has no
+    /// cuts if the history fits, or will fit once earlier cuts are swept. It takes constant time
+    /// while all added history fits; otherwise it looks at every queue.
+    TrimHistory plan_trim(std::uint64_t budget, Stamp now);
 
     /// Whether the entry at `index` may still hold a body that someone can receive. Coarse: by
     /// stripes of 64 indexes. The log may drop other entries once this state is flushed.
@@ -207,6 +211,7 @@ public:
     struct Counts {
         std::uint64_t queues = 0, ready = 0, in_flight = 0, delayed = 0, rewindable = 0;
         std::uint64_t added_history = 0;  // deleted messages that EndAddedHistory would give up
+        std::uint64_t added_history_cost = 0;  // of those, in bytes, as `plan_trim` counts them
         std::uint64_t blocks_in_memory = 0, held_in_memory = 0;
         std::uint64_t schedules = 0;
         Stamp next_run = Stamp::max();   // of all recurring messages; wall time

@@ -57,7 +57,7 @@ enum class Order : std::uint8_t { plain, ranked };
 enum class Clients : std::uint8_t { cmq, with_sqs };
 
 /// What a run with history has besides.
-enum class Extra : std::uint8_t { none, jobs, quota };
+enum class Extra : std::uint8_t { none, jobs, quota, trims };
 
 class Comparison {
 public:
@@ -151,6 +151,7 @@ public:
         has_history_ = true;
         has_results_ = extra == Extra::jobs;
         has_quota_ = extra == Extra::quota;
+        has_trims_ = extra == Extra::trims;
         unseen_ = &unseen;
         if (has_quota_) run(SetNamespace{"1", {}, {.stored_bytes = 4'000}});
         for (const auto* name : all_names) run(SetQueueAttributes{name, {.rewind = 20}});
@@ -574,7 +575,34 @@ private:
         touch_backlog();
     }
 
+    void switch_history(const char* name) {
+        run(SetQueueAttributes{name, {.rewind_auto = random_.below(4) != 0}});
+        settle();
+    }
+
+    /// Plans a trim for a random part of what there is. Whatever it cuts, quotas must stay exact.
+    void trim_history() {
+        compare_usage();
+        const auto budget = random_.below(state_->counts().added_history_cost + 1);
+        const auto trim = state_->plan_trim(budget, now_);
+        if (!trim.cuts.empty()) see("trimmed");
+        run(trim);
+        compare_usage();
+        if (state_->counts().added_history != count_added()) note("a trim differs", trim);
+    }
+
+    /// A rewind to a message must own up to any later message that it cannot restore.
+    void check_rewind_gap(const ModelQueue& queue, const Outcome& answer, const Action& action) {
+        if (!has_trims_ || !answer) return;
+        const auto& found = std::get<RewindPeeked>(*answer);
+        if (!found.complete_since || queue.lost_born <= found.to) return;
+        if (*found.complete_since <= found.to) note("a gap of sends is not reported", action);
+    }
+
     void on_history(const char* name) {
+        if (has_trims_ && name != model_backlog && state_->format() >= format_22 &&
+            random_.below(6) == 0)
+            return random_.below(2) == 0 ? switch_history(name) : trim_history();
         const auto kind = random_.below(24);
         if (kind < 4) return pass_time();
         if (kind < 12) return consume_some(name);
@@ -908,8 +936,10 @@ private:
         if (random_.below(10) == 0) {
             const auto some = some_message(queue);
             const PeekRewind look{name, some};
-            compare("peek rewind", describe(ask(name, look, later)),
-                    describe(queue.peek_rewind(some, later)), action);
+            const auto answer = ask(name, look, later);
+            compare("peek rewind", describe(answer), describe(queue.peek_rewind(some, later)),
+                    action);
+            check_rewind_gap(queue, answer, action);
         }
         if (random_.below(10) == 0) {
             const auto id = some_message(queue);
@@ -1072,7 +1102,7 @@ private:
     bool has_more_ = false;  // than version 2 knows
     bool has_quota_ = false;
     bool has_results_ = false, is_named_ = false;
-    bool has_history_ = false, is_split_ = false;
+    bool has_history_ = false, has_trims_ = false, is_split_ = false;
     std::size_t collected_ = 0;
     std::set<std::string>* unseen_ = nullptr;
     int over_quota_ = 0;  // refused sends

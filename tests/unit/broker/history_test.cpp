@@ -84,7 +84,8 @@ struct WithHistory : Broker {
 
 /// Has the subscription "t.s", which consumers read.
 struct WithSubscription : WithHistory {
-    explicit WithSubscription(SubscriptionChanges attributes) {
+    explicit WithSubscription(SubscriptionChanges attributes, FormatVersion format = format_20)
+        : WithHistory({}, format) {
         REQUIRE(apply(
             CreateTopic{"t", {.max_message_bytes = max_message_bytes.most}, FilterType::tags}));
         REQUIRE(apply(Subscribe{.topic = "t", .name = "s", .attributes = attributes}));
@@ -110,6 +111,48 @@ struct WithSubscription : WithHistory {
             .queue;
     }
 };
+
+/// Its queue "q" has automatic history.
+struct WithAutoHistory : WithHistory {
+    explicit WithAutoHistory(AttributeChanges attributes = {})
+        : WithHistory(automatic(std::move(attributes)), format_22) {}
+
+    static AttributeChanges automatic(AttributeChanges attributes) {
+        attributes.rewind_auto = true;
+        return attributes;
+    }
+    /// Sends and deletes `batches` times 16 messages in the queue `name`, a batch each second.
+    void churn(std::string_view name, int batches) {
+        (void)apply(CreateQueue{name, {.rewind_auto = true}});  // It may exist.
+        for (; batches > 0; --batches) {
+            REQUIRE(apply(Send{name, 0, {}, std::vector<std::string_view>(16, "body")}));
+            const auto taken = apply(Receive{name, 16});
+            REQUIRE(taken);
+            Numbers handles;
+            for (const auto& one : std::get<Received>(*taken).deliveries)
+                handles.push_back(one.handle.value);
+            REQUIRE(apply(DeleteMessages{name, handles}));
+            pass(1s);
+        }
+    }
+    std::uint64_t cost() const { return state->counts().added_history_cost; }
+    /// Makes one trim, which must be enough.
+    void trim(std::uint64_t budget) {
+        REQUIRE(apply(state->plan_trim(budget, now)));
+        settle();
+        CHECK(cost() <= budget);
+        CHECK(state->plan_trim(budget, now).cuts.empty());
+    }
+    std::uint64_t kept_in(std::string_view name) {
+        return std::get<QueueView>(*state->ask(Query{space, GetQueue{name}}, now)).rewindable;
+    }
+};
+
+bool has_gap(const Outcome& preview) {
+    REQUIRE(preview);
+    const auto& peeked = std::get<RewindPeeked>(*preview);
+    return peeked.complete_since.value() > peeked.to;
+}
 
 }  // namespace
 
@@ -387,6 +430,190 @@ TEST_SUITE("unit/broker") {
                   Reason::cannot_rewind);
         }
         broker.restart();
+    }
+
+    TEST_CASE("history: a rewind to a message reports a gap exactly if a later one is lost") {
+        WithHistory broker({}, format_21);
+        REQUIRE(broker.apply(CreateTopic{"t", {}, FilterType::tags}));
+        REQUIRE(broker.apply(Subscribe{.topic = "t", .name = "s", .attributes = {.rewind = 60}}));
+        for (int left = 3; left > 0; --left, broker.now += 1ms)
+            REQUIRE(broker.apply(Publish{"t", {}, {}, {"x"}}));
+        broker.space = space_of(broker.space, Kind::subscription);
+        const auto taken = std::get<Received>(broker.apply(Receive{"t.s", 3}).value()).deliveries;
+        REQUIRE(broker.apply(DeleteMessages{"t.s", {taken.at(1).handle.value}}));
+        REQUIRE(broker.apply(EndAddedHistory{}));
+        const auto peek = [&](std::variant<Stamp, MessageId> to) {
+            return broker.state->ask(Query{broker.space, PeekRewind{"t.s", to}}, broker.now);
+        };
+        CHECK(has_gap(peek(taken.at(0).id)));
+        CHECK(has_gap(peek(broker.now - 3ms)));
+        CHECK(has_gap(peek(broker.now - 2ms)));
+        CHECK(!has_gap(peek(broker.now - 1ms)));
+        CHECK(!has_gap(peek(taken.at(2).id)));
+    }
+
+    TEST_CASE("automatic history: it lasts three days, and counts towards no quota") {
+        WithAutoHistory broker({.retention = forever, .any_range = true});
+        const auto drained_at = broker.now;
+        broker.fill(100);
+        const auto bytes = broker.charged_bytes();
+        const auto drained = broker.drain();
+        CHECK(broker.charged_bytes() == 0);
+        CHECK(broker.cost() == bytes + 100 * history_message_bytes);
+        broker.pass(72h);
+        broker.restart();
+        CHECK(broker.view().history_bytes == bytes);
+        CHECK(broker.view().history_since == drained_at);
+        SUBCASE("until it is restored") {
+            REQUIRE(broker.restore(drained_at));
+            CHECK(broker.charged_bytes() == bytes);
+            CHECK(broker.drain() == drained);
+        }
+        SUBCASE("and no longer") {
+            broker.pass(2s);
+            CHECK(broker.cost() == 0);
+            CHECK(broker.view().history_bytes == std::uint64_t{0});
+        }
+    }
+
+    TEST_CASE("automatic history: only a period that is really named ends it") {
+        const auto after = [](const AttributeChanges& changes) {
+            WithAutoHistory broker;
+            REQUIRE(broker.set(changes));
+            const auto attributes = broker.view().attributes;
+            return std::pair(attributes.rewind_auto, attributes.rewind);
+        };
+        using Rule = std::pair<bool, std::int64_t>;
+        CHECK(after({}) == Rule{true, auto_rewind});
+        CHECK(after({.rewind = auto_rewind}) == Rule{true, auto_rewind});
+        CHECK(after({.retention = 600}) == Rule{true, 600});
+        CHECK(after({.retention = 600, .rewind = 600}) == Rule{true, 600});
+        CHECK(after({.retention = 600, .rewind = auto_rewind}) == Rule{true, 600});
+        CHECK(after({.rewind = 3'600, .rewind_auto = true}) == Rule{true, auto_rewind});
+        CHECK(after({.rewind = 3'600}) == Rule{false, 3'600});
+        CHECK(after({.rewind = 0}) == Rule{false, 0});
+        CHECK(after({.rewind = auto_rewind, .rewind_auto = false}) == Rule{false, auto_rewind});
+
+        WithAutoHistory broker({.retention = 600});
+        REQUIRE(broker.set({.retention = 345'600, .rewind = 600}));
+        CHECK(broker.view().attributes.rewind == auto_rewind);
+    }
+
+    TEST_CASE("automatic history: only a request with a fallback can do without format 22") {
+        AttributeChanges implied{.rewind = 3'600, .rewind_auto = true}, named{.rewind_auto = true};
+        drop_optional_rewind_auto(implied, format_22);
+        CHECK(implied.rewind_auto.has_value());
+        drop_optional_rewind_auto(implied, format_21);
+        drop_optional_rewind_auto(named, format_21);
+        CHECK(version_of(implied) == oldest_format);
+        CHECK(implied.rewind == 3'600);
+        CHECK(version_of(named) == format_22);
+    }
+
+    TEST_CASE("automatic history: a switch to it counts as a loss, and frees the quota") {
+        WithHistory broker({}, format_22);
+        const auto sent_at = broker.now;
+        const std::size_t count = 10'000;  // more than one command sweeps
+        broker.fill(count);
+        broker.drain();
+        CHECK(broker.state->plan_trim(0, broker.now).cuts.empty());
+        CHECK(refused(broker.apply(SetQueueAttributes{
+                  "q", {.rewind_auto = true}, LossCheck::refuse_with_history})) ==
+              Reason::would_drop);
+        broker.pass(1s);
+        REQUIRE(broker.set({.rewind_auto = true}));
+        const auto meanwhile = broker.peek_rewind(sent_at);
+        CHECK((has_gap(meanwhile) || std::get<RewindPeeked>(*meanwhile).count == count));
+        broker.restart();
+        CHECK(broker.charged_bytes() == 0);
+        CHECK(broker.state->counts().added_history == count);
+        CHECK(broker.preview(sent_at).complete_since <= sent_at);
+        REQUIRE(broker.rewind(sent_at));
+        CHECK(broker.view().ready == count);
+    }
+
+    TEST_CASE("automatic history: the largest loses its oldest part, and says so") {
+        WithAutoHistory broker;
+        broker.churn("quiet", 2);
+        const auto begin = broker.now;
+        broker.churn("q", 398);  // It has more blocks than a plan reads.
+        const auto batch = broker.cost() / 400;
+        CHECK(broker.state->plan_trim(400 * batch, broker.now).cuts.empty());
+        const auto cleared = broker.state->stripes().cleared_bytes();
+        broker.trim(320 * batch);
+        CHECK(broker.kept_in("q") == 298 * 16);
+        CHECK(broker.state->stripes().cleared_bytes() - cleared == 100 * batch);
+        broker.trim(32 * batch);
+        broker.restart();
+        CHECK(broker.kept_in("quiet") == 2 * 16);
+        const auto kept = broker.kept_in("q");
+        CHECK(kept >= 28 * 16);
+        const auto since = broker.view().history_since.value();
+        CHECK(since == broker.now - std::chrono::seconds(kept / 16));
+        CHECK(broker.preview(begin).complete_since == since);
+        CHECK(has_gap(broker.peek_rewind(since - 1s)));
+        CHECK(!has_gap(broker.peek_rewind(since)));
+        REQUIRE(broker.restore(since));
+        CHECK(broker.drain().size() == kept);
+    }
+
+    TEST_CASE("automatic history: a tenant with many queues does not evict another's") {
+        WithAutoHistory broker;
+        broker.churn("q", 10);
+        const auto batch = broker.cost() / 10;
+        const auto own = std::exchange(broker.space, Namespace{2});
+        for (const auto* name : {"a", "b", "c", "d", "e"}) broker.churn(name, 6);
+        broker.trim(32 * batch);
+        CHECK(broker.kept_in("a") == 4 * 16);
+        broker.space = own;
+        CHECK(broker.kept_in("q") == 10 * 16);
+    }
+
+    TEST_CASE("automatic history: equal queues lose no more than the budget needs") {
+        WithAutoHistory broker;
+        for (const auto* name : {"a", "b", "c", "d", "e"}) broker.churn(name, 1);
+        broker.trim(broker.cost() - 1);
+        CHECK(broker.state->counts().rewindable == 4 * 16);
+    }
+
+    TEST_CASE("automatic history: a trim spares a queue that has got a named period since") {
+        WithAutoHistory broker;
+        broker.churn("q", 4);
+        const auto trim = broker.state->plan_trim(0, broker.now);
+        REQUIRE(trim.cuts.size() == 1);
+        REQUIRE(broker.set({.rewind = period}));
+        REQUIRE(broker.apply(trim));
+        CHECK(broker.view().rewindable == 4 * 16);
+    }
+
+    TEST_CASE("automatic history: repeated trims do not date deletions ahead of the clock") {
+        WithAutoHistory broker;
+        for (int left = 3; left > 0; --left) {
+            broker.fill(1);
+            broker.drain();
+            REQUIRE(broker.apply(broker.state->plan_trim(0, broker.now)));
+        }
+        broker.pass(1s);
+        CHECK(broker.view().history_since == broker.now);
+        broker.trim(0);
+    }
+
+    TEST_CASE("automatic history: a subscription has it until it pushes") {
+        WithSubscription broker({.rewind_auto = true}, format_22);
+        for (int left = 2; left > 0; --left, broker.pass(1s)) {
+            broker.publish(1'000);
+            broker.consume_one();
+        }
+        CHECK(broker.backlog().attributes.rewind == auto_rewind);
+        REQUIRE(broker.apply(broker.state->plan_trim(2'000, broker.now)));
+        broker.restart();
+        CHECK(broker.backlog().rewindable == 1);
+        const Endpoint hook{Protocol::http, "http://example.com/", {}};
+        REQUIRE(broker.apply(SetSubscription{.topic = "t", .name = "s", .to = hook}));
+        CHECK(!broker.backlog().attributes.rewind_auto);
+        CHECK(refused(broker.apply(SetSubscription{
+                  .topic = "t", .name = "s", .attributes = {.rewind_auto = true}})) ==
+              Reason::out_of_range);
     }
 
     TEST_CASE("history: temporary and pushed subscriptions keep none") {

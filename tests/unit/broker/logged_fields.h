@@ -22,6 +22,7 @@ inline auto logged(JobRun& v) { return std::tie(v.status, v.duration, v.is_cut, 
 inline auto logged(Report& v) { return std::tie(v.run, v.bodies, v.errors); }
 inline auto logged(Worker& v) { return std::tie(v.id, v.standing); }
 inline auto logged(Selected& v) { return std::tie(v.sequence, v.id); }
+inline auto logged(HistoryCut& v) { return std::tie(v.queue, v.before); }
 inline auto logged(BodyAt& v) { return std::tie(v.index, v.slot); }
 inline auto logged(TargetCapacity& v) { return std::tie(v.exists, v.messages, v.message_bytes); }
 inline auto logged(OutboxMessage& v) {
@@ -34,13 +35,13 @@ inline auto logged(AttributeChanges& v) {
                     v.max_age, v.dead_letters, v.fifo, v.trace, v.query_interval, v.max_queries,
                     v.delay, v.dedup_by_content, v.dedup_by_group, v.labels, v.sqs_ranges,
                     v.priorities, v.fair, v.any_range, v.sqs_redrive, v.sqs_sizes, v.results,
-                    v.max_in_flight, v.rate, v.pause, v.burst, v.accepted);
+                    v.max_in_flight, v.rate, v.pause, v.burst, v.accepted, v.rewind_auto);
 }
 inline auto logged(SubscriptionChanges& v) {
     return std::tie(v.parallel, v.max_messages, v.max_bytes, v.max_receives, v.dead_letters,
                     v.final_4xx, v.headers, v.basic_auth, v.content_type, v.confirmation, v.links,
                     v.redrive_policy, v.redrive_queue, v.sns_rules, v.kept, v.retention, v.rate,
-                    v.pause, v.retry_delays, v.burst, v.accepted, v.rewind);
+                    v.pause, v.retry_delays, v.burst, v.accepted, v.rewind, v.rewind_auto);
 }
 inline auto logged(Quotas& v) {
     return std::tie(v.queues, v.topics, v.keys, v.stored_bytes, v.messages_per_second,
@@ -182,5 +183,6 @@ inline auto logged(EditMessage& v) {
 }
 inline auto logged(RestoreMessages& v) { return std::tie(v.queue, v.since); }
 inline auto logged(EndAddedHistory&) { return std::tie(); }
+inline auto logged(TrimHistory& v) { return std::tie(v.cuts); }
 
 }  // namespace cmq::broker::test

@@ -492,7 +492,9 @@ std::size_t ModelQueue::remove_if(const std::function<bool(const ModelMessage&)>
     const auto before = present();
     std::erase_if(messages, [&](const ModelMessage& message) {
         if (!is_gone(message)) return false;
-        if (message.phase == Phase::done) lost_until = std::max(lost_until, message.missed_before);
+        if (message.phase != Phase::done) return true;
+        lost_until = std::max(lost_until, message.missed_before);
+        lost_born = std::max(lost_born, message.born);
         return true;
     });
     return before - present();
@@ -502,7 +504,8 @@ void ModelQueue::age_history() {
     std::erase_if(messages, [](const auto& message) { return message.has_failed_for_good; });
     const bool adds_history = has_format_20 && attributes.rewind > 0;
     if (adds_history) horizon = std::max(horizon, rewindable_from(clock));
-    for (auto& message : messages) message.is_old |= !rewindable(message, clock);
+    for (auto& message : messages)
+        message.is_old |= attributes.rewind_auto || !rewindable(message, clock);
     remove_if([&](const ModelMessage& message) {
         return is_added(message) && (!adds_history || message.deleted < horizon);
     });
@@ -510,6 +513,11 @@ void ModelQueue::age_history() {
 
 void ModelQueue::end_added_history() {
     horizon = std::max<Stamp>(horizon, std::chrono::floor<seconds>(clock)) + seconds(1);
+    age_history();
+}
+
+void ModelQueue::trim_history(Stamp before) {
+    horizon = std::max(horizon, before);
     age_history();
 }
 
@@ -755,6 +763,10 @@ std::optional<Outcome> Model::apply_to_all(const Action& action, Stamp now, cons
             pass(queue, now);
             if (queue.count(ModelMessage::Phase::done) > 0) queue.end_added_history();
         }
+    if (const auto* trim = std::get_if<TrimHistory>(&action))
+        for (const auto& cut : trim->cuts)
+            for (auto& [name, queue] : queues_)
+                if (queue.id == cut.queue) queue.trim_history(stamp_of(cut.before * 1'000LL));
     if (const auto* raise = std::get_if<RaiseFormat>(&action)) raise_format(raise->to, now);
     if (const auto* set = std::get_if<SetNamespace>(&action); set && set->quotas.stored_bytes)
         bytes_max_ = static_cast<std::uint64_t>(*set->quotas.stored_bytes);

@@ -52,7 +52,7 @@ struct ModelMessage {
     bool ends_job = false;             // It is becoming the dead letter of a job.
     bool has_failed_for_good = false;  // The next `age_history` removes it without a trace.
     Stamp deleted{};                   // the second in which it counts as deleted
-    bool is_old = false;    // A rewind period has passed since its send, while it was deleted.
+    bool is_old = false;    // While deleted, it was a period old, or history was automatic.
     Stamp missed_before{};  // Once it is lost, a restore from an earlier time is incomplete.
     std::optional<Stamp> last_received{};  // unknown for a redelivery before format 20
     bool is_superseded = false;
@@ -113,6 +113,7 @@ struct ModelQueue {
     bool has_format_19 = false, has_format_20 = false;
     Stamp horizon{};     // Added history that was deleted before this second is lost.
     Stamp lost_until{};  // A restore from any earlier time misses a deleted message.
+    Stamp lost_born{};   // A rewind to any earlier time of sending does.
     Stamp cleared{};     // by a purge, the retention, or the limit of a backlog
     /// Before format 20, a queue did not record exactly what it gave up.
     Stamp uncertain_until{};
@@ -174,6 +175,7 @@ struct ModelQueue {
     std::size_t remove_if(const std::function<bool(const ModelMessage&)>& is_gone);
     void age_history();
     void end_added_history();
+    void trim_history(Stamp before);
     void restore(ModelMessage& message);
     /// Returns the sequences of the messages that RestoreMessages brings back.
     tl::expected<std::vector<std::uint64_t>, Refusal> deleted_since(Stamp since) const;

@@ -85,6 +85,19 @@ TEST_SUITE("unit/broker") {
         for (const auto& event : unseen) FAIL_CHECK("no run had the case " << event);
     }
 
+    TEST_CASE("random trims and switches to automatic history give what the model gives") {
+        std::set<std::string> unseen{"trimmed", "after a split", "complete", "incomplete"};
+        simulation::for_seeds(4, [&unseen](std::uint64_t seed) {
+            CAPTURE(seed);
+            Comparison comparison(6 * seed + 1, Planted::none,
+                                  seed % 2 == 0 ? Order::plain : Order::ranked, Clients::cmq,
+                                  seed % 4 == 1 ? format_19 : latest_format);
+            CHECK(comparison.differs_with_history(1'200, Extra::trims, unseen) == "");
+        });
+        if (simulation::setting("SEED", 0) != 0) return;
+        for (const auto& event : unseen) FAIL_CHECK("no run had the case " << event);
+    }
+
     TEST_CASE("remembering only the last rewind would be noticed") {
         // Messages that a first rewind, further back, brought back are lost at the second.
         CHECK(Comparison(1, Planted::none).differs_after_two_rewinds() == "");

@@ -42,6 +42,7 @@ struct Replicas {
         if (seed % 2) f.retry_delay = 3;
         if (seed % 3) f.max_receives = 3, f.dead_letters = seed % 5 ? "dead" : "deadf";
         if (seed % 4 == 1) f.max_age = 300, f.dead_letters = "dead";
+        if (has_auto()) f.rewind_auto = true;
         run(CreateQueue{"f", f});
         AttributeChanges n{.visibility_timeout = 5, .rewind = 900};
         if (seed % 2 == 0) n.retry_delay = 3;
@@ -49,7 +50,9 @@ struct Replicas {
         if (seed % 4 == 2) n.max_age = 300, n.dead_letters = "dead";
         run(CreateQueue{"n", n});
         run(CreateTopic{"t", {}, FilterType::tags});
-        run(Subscribe{.topic = "t", .name = "pull", .attributes = {.rewind = 100}});
+        run(Subscribe{.topic = "t",
+                      .name = "pull",
+                      .attributes = {.rewind = 100, .rewind_auto = has_auto()}});
         run(Subscribe{.topic = "t",
                       .name = "web",
                       .to = {Protocol::http, "http://web/", {}},
@@ -206,10 +209,13 @@ struct Replicas {
                 std::get<Deleted>(*outcome).failed.end())
                 alive.erase(of_handle[{name, h}]);
     }
+    bool has_auto() const { return seed > 24; }
     void rewind(const char* name) {
         const auto to = now - std::chrono::seconds(random.below(random.pick({90U, 800U})));
         const auto kind = random.below(8);
         if (kind == 0) run(EndAddedHistory{}, {});
+        if (kind % 2 == 1 && has_auto())
+            run(a->plan_trim(random.below(a->counts().added_history_cost + 1), now), {});
         if (kind == 1) run(RestoreMessages{"t.pull", to}, space_of(space, Kind::subscription));
         if (kind >= 2 && kind < 5) run(RestoreMessages{name, to});
         if (kind >= 5) run(RewindQueue{name, to});
@@ -341,6 +347,7 @@ struct Replicas {
             AttributeChanges c;
             if (random.below(2)) c.visibility_timeout = random.pick<std::int64_t>({2, 30});
             if (random.below(4) == 0) c.rewind = random.pick<std::int64_t>({0, 100, 900});
+            if (has_auto() && random.below(2) == 0) c.rewind_auto = random.below(4) != 0;
             if ((name == names[0] || name == names[1]) && random.below(2)) {
                 if (random.below(3) == 0)
                     c.dead_letters = "";
@@ -379,7 +386,7 @@ struct Replicas {
 }  // namespace
 TEST_SUITE("unit/broker") {
     SCENARIO("two replicas agree, one of which restarts again and again, and keep their promises") {
-        for (std::uint64_t seed = 1; seed <= 24; ++seed) {
+        for (std::uint64_t seed = 1; seed <= 32; ++seed) {
             Replicas replicas(seed);
             for (int step = 0; step < 2'500 && replicas.wrong.empty(); ++step) replicas.step();
             CHECK(replicas.wrong == "");

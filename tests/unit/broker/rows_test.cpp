@@ -58,8 +58,8 @@ STORED(OfQueue, "queue/queue.h",
        &Queue::throttle, &Queue::failed_attempts, &Queue::last_failure, &Queue::failures_from,
        &Queue::jobs, &Queue::lost_until, &Queue::restore, &Queue::cancelled_runs);
 STORED(OfRewinds, "queue/rewind.h", "", &Rewinds::epoch_, &Rewinds::pairs_);
-STORED(OfChunk, "queue/chunk.h", "", &Chunk::tally, &Chunk::born, &Chunk::bytes, &Chunk::present_,
-       &Chunk::deletions, &Chunk::added, &Chunk::added_blocks);
+STORED(OfChunk, "queue/chunk.h", "oldest_added_", &Chunk::tally, &Chunk::born, &Chunk::bytes,
+       &Chunk::present_, &Chunk::deletions, &Chunk::added, &Chunk::added_blocks);
 STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::deleted_at_, &Block::dated,
        &Block::added, &Block::epoch, &Block::done, &Block::gone, &Block::extents, &Block::members,
        &Block::sizes, &Block::receives_, &Block::admissions_, &Block::results);

@@ -111,12 +111,18 @@ TEST_SUITE("unit/broker") {
               places_of<ReleaseSelected, DeleteResults, RetireShard, DropShard, NoteUsage>());
         CHECK(since(17) == places_of<ChangeTicket, EditMessage>());
         CHECK(since(20) == places_of<RestoreMessages, EndAddedHistory>());
+        CHECK(since(22) == places_of<TrimHistory>());
     }
 
     TEST_CASE("traits: a later field raises the version of its command") {
         CHECK(version_with<MoveClock>([](auto& c) { c.hold = 0; }) == 17);
         CHECK(version_with<SetNode>([](auto& c) { c.key = "k"; }) == 2);
         CHECK(version_with<CreateQueue>([](auto& c) { c.attributes.rewind = 1; }) == 1);
+        CHECK(version_with<CreateQueue>([](auto& c) { c.attributes.rewind_auto = false; }) == 22);
+        CHECK(version_with<SetQueueAttributes>([](auto& c) {
+                  c.attributes.rewind_auto = true;
+                  c.loss_check = LossCheck::refuse_with_history;
+              }) == 22);
         CHECK(version_with<CreateQueue>([](auto& c) { c.attributes.fifo = false; }) == 3);
         CHECK(version_with<CreateQueue>([](auto& c) { c.attributes.max_queries = 1; }) == 7);
         CHECK(version_with<SetQueueAttributes>([](auto& c) { c.attributes.delay = 0; }) == 9);
@@ -188,11 +194,12 @@ TEST_SUITE("unit/broker") {
     }
 
     TEST_CASE("traits: what a leader proposes by itself is internal") {
-        CHECK(having(&Traits::issuer, Issuer::internal) ==
-              places_of<FoundCluster, Tick, AddNode, SetNode, DropNode, RaiseFormat, SetTime,
-                        Settle, RunSchedule, SkipNumbers, RepairQueryLimits, ChangeLayout,
-                        AdoptDirectory, BeginSplit, DecideSplit, BecomeShard, TrimShard, BeginEpoch,
-                        EndRecovery, ConfirmOutbox, DropShard, NoteUsage, EndAddedHistory>());
+        CHECK(
+            having(&Traits::issuer, Issuer::internal) ==
+            places_of<FoundCluster, Tick, AddNode, SetNode, DropNode, RaiseFormat, SetTime, Settle,
+                      RunSchedule, SkipNumbers, RepairQueryLimits, ChangeLayout, AdoptDirectory,
+                      BeginSplit, DecideSplit, BecomeShard, TrimShard, BeginEpoch, EndRecovery,
+                      ConfirmOutbox, DropShard, NoteUsage, EndAddedHistory, TrimHistory>());
     }
 
     TEST_CASE("traits: messages are charged to their queue or topic, and making room is free") {

@@ -270,19 +270,22 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     const bool keeps_more = attributes->rewind > queue.attributes.rewind;
     const bool notes_history = keeps_more && core.format >= outcome_format;
     if (notes_history) queue.complete_since = history_after_raise(core.store, queue, context.now);
+    const bool converts =
+        attributes->rewind_auto && !queue.attributes.rewind_auto && queue.tally.done > 0;
+    if (converts) add_all_history(core.store, queue);
     steer(core, queue, changes);
     core.set_attributes(queue, *attributes);
     queue.modified = context.now;
     pass_on_trace(core, queue);
     core.adapt_undecided(queue, changes);
     recheck_floors(core.store, queue, context.now);
-    if (keeps_more) {
+    if (keeps_more || converts) {
         // The rest is swept by ticks.
         const auto budget = core.format < budget_format ? 65'536 : core.due_at_once();
         sweep(core.store, queue, context.now, budget);
         lower_rewind_floor(core.store, queue, context.now);
         // Until then the floor stays, and what is deleted below it is not kept.
-        if (notes_history && needs_sweep(queue)) queue.complete_since = context.now;
+        if ((notes_history || converts) && needs_sweep(queue)) queue.complete_since = context.now;
     }
     if (queue.groups) {
         core.fire_due(queue, context.now);

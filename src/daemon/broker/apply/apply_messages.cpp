@@ -341,6 +341,7 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
         }
     }
     core.track_as_one(queue, traced, Happening::deleted);
+    limit_chains(core.store, queue, context.now);
     if (queue.in_order || queue.attributes.fifo) core.wake(queue);  // these may have held up others
     if (was_full && has_room(queue, 1)) core.feed(queue);
     core.reschedule(queue);

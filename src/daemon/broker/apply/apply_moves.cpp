@@ -827,6 +827,7 @@ Outcome on(Core& core, const Context& context, const DeleteSelected& command) {
                consumes ? Fate::deleted : Fate::gone);
         ++deleted.count;
     }
+    limit_chains(core.store, queue, context.now);
     after_removal(core, queue, was_full);
     return deleted;
 }

@@ -42,6 +42,14 @@ void track_rewind(Core& core, const Queue& queue, Stamp wall, std::uint64_t coun
                count == 1 ? " message" : " messages");
 }
 
+/// Sweeps history that has just lapsed, as far as `budget` allows. Returns what is left of it.
+std::int64_t sweep_now(Core& core, Queue& queue, Stamp now, std::int64_t budget) {
+    if (budget > 0) budget = sweep(core.store, queue, now, budget);
+    if (queue.groups) core.wake(queue);  // what was swept may have held up others
+    core.reschedule(queue);
+    return budget;
+}
+
 }  // namespace
 
 tl::expected<std::uint64_t, Refusal> rewind_start(Core& core, Queue& queue, const Floors& floors,
@@ -125,9 +133,18 @@ Outcome on(Core& core, const Context& context, const EndAddedHistory&) {
     for (auto& [id, queue] : core.queues) {
         if (queue.tally.done == 0 || queue.is_foreign || !queue.dates_deletions()) continue;
         end_added_history(core.store, queue, context.now);
-        if (budget > 0) budget = sweep(core.store, queue, context.now, budget);
-        if (queue.groups) core.wake(queue);  // what was swept may have held up others
-        core.reschedule(queue);
+        budget = sweep_now(core, queue, context.now, budget);
+    }
+    return Done{};
+}
+
+Outcome on(Core& core, const Context& context, const TrimHistory& command) {
+    auto budget = core.due_at_once();
+    for (const auto& [id, before] : command.cuts) {
+        auto* queue = core.find(id);
+        if (!queue || queue->is_foreign || !queue->attributes.rewind_auto) continue;
+        cut_history(core.store, *queue, before, context.now);
+        budget = sweep_now(core, *queue, context.now, budget);
     }
     return Done{};
 }

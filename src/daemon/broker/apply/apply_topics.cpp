@@ -161,10 +161,11 @@ tl::expected<SubscriptionAttributes, Refusal> changed(const Core& core,
     }
     if (protocol != Protocol::queue) result->redrive_queue.clear();
     if (protocol != Protocol::pull || lifetime != 0) {
-        if (changes.rewind.value_or(0) > 0)
+        if (changes.rewind.value_or(0) > 0 || changes.rewind_auto.value_or(false))
             return refuse(Reason::out_of_range,
                           "rewindSeconds: only for a lasting subscription that consumers read");
         result->rewind = 0;
+        result->rewind_auto = false;
     }
     if (protocol == Protocol::stream && result->parallel != 1)
         return refuse(Reason::out_of_range, "parallel");
@@ -440,6 +441,7 @@ void adapt(Queue& waiting, const Subscription& subscription) {
     waiting.attributes.rate = subscription.attributes.rate;
     waiting.attributes.burst = subscription.attributes.burst;
     waiting.attributes.rewind = subscription.attributes.rewind;
+    waiting.attributes.rewind_auto = subscription.attributes.rewind_auto;
     waiting.attributes.visibility_timeout = is_pushed ? push_timeout : visibility_timeout.usual;
 }
 

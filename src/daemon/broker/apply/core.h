@@ -268,6 +268,7 @@ Outcome on(Core& core, const Context& context, const ClearQueue& command);
 Outcome on(Core& core, const Context& context, const RewindQueue& command);
 Outcome on(Core& core, const Context& context, const RestoreMessages& command);
 Outcome on(Core& core, const Context& context, const EndAddedHistory& command);
+Outcome on(Core& core, const Context& context, const TrimHistory& command);
 Outcome on(Core& core, const Context& context, const Send& send);
 Outcome on(Core& core, const Context& context, const Receive& receive);
 Outcome on(Core& core, const Context& context, const DeleteMessages& command);

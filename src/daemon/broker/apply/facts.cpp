@@ -173,6 +173,8 @@ private:
         facts.messages = tally.undeleted;
         facts.ready = tally.ready();
         facts.in_flight = tally.leased;
+        facts.rewind = queue.attributes.rewind;
+        facts.rewind_auto = queue.attributes.rewind_auto;
         facts.bytes = queue.stored_bytes() + queue.added.bytes;
         if (tally.done > 0)
             facts.rewind_bytes =

@@ -245,10 +245,12 @@ std::uint64_t count_lost_results(Core& core, Queue& queue, const Attributes& aft
 }
 
 /// Counts the deleted messages that no rewind could restore under these periods. What lies beyond
-/// one page of a preview counts as lost.
-std::uint64_t count_lost_history(Core& core, Queue& queue, std::int64_t rewind,
+/// one page of a preview counts as lost. So does all that becomes automatic history, which may be
+/// trimmed at once.
+std::uint64_t count_lost_history(Core& core, Queue& queue, const auto& after,
                                  std::int64_t retention) {
     const auto& before = queue.attributes;
+    const std::int64_t rewind = after.rewind_auto && !before.rewind_auto ? 0 : after.rewind;
     if (before.rewind == 0 || (rewind >= before.rewind && retention >= before.retention)) return 0;
     auto view = view_at(core.store, queue, core.clock);
     const auto all = view.tally.done - count_lapsed(core.store, queue, view.floors);
@@ -301,7 +303,7 @@ tl::expected<void, Refusal> check_loss(Core& core, Queue& queue, const Attribute
         transactions = count_lost_transactions(
             core, *waiting, undecided_attributes(core, *waiting, after, changes));
     const auto history =
-        counts_history(check) ? count_lost_history(core, queue, after.rewind, after.retention) : 0;
+        counts_history(check) ? count_lost_history(core, queue, after, after.retention) : 0;
     return refuse_if_any(messages, history, transactions, count_lost_results(core, queue, after));
 }
 
@@ -328,10 +330,9 @@ tl::expected<void, Refusal> check_loss(Core& core, const Subscription& subscript
             (later.after_last_retry && !old.after_last_retry))
             count = counter.count_between(counter.first_kept(before), waiting.next);
     }
-    return refuse_if_any(count,
-                         counts_history(command.loss_check)
-                             ? count_lost_history(core, waiting, after.rewind, rules.retention)
-                             : 0);
+    return refuse_if_any(count, counts_history(command.loss_check)
+                                    ? count_lost_history(core, waiting, after, rules.retention)
+                                    : 0);
 }
 
 }  // namespace cmq::broker

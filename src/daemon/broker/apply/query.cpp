@@ -226,6 +226,17 @@ bool are_groups_blocked(Core& core, const Queue& queue, Stamp now) {
     return queue.groups->count_free(queue.floors.retention) + count_under_way(core, queue) == 0;
 }
 
+/// Returns the size of the `count` messages that a rewind can restore. Only added history is summed
+/// apart, so any others count as average messages.
+std::uint64_t rewindable_bytes(const Queue& queue, std::uint64_t count) {
+    const auto share = [](std::uint64_t bytes, std::uint64_t part, std::uint64_t whole) {
+        return part == 0 ? 0 : bytes / whole * part + bytes % whole * part / whole;
+    };
+    const auto added = std::min(count, queue.added.messages), others = count - added;
+    return share(queue.added.bytes, added, queue.added.messages) +
+           share(queue.stored_bytes(), others, others + queue.tally.undeleted);
+}
+
 QueueView look_at(Core& core, Queue& queue, Stamp now) {
     const auto view = view_at(core.store, queue, now);
     QueueView answer;
@@ -244,8 +255,11 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     if (queue.ledger) answer.purged = (*queue.ledger)[Ending::purged];
     if (queue.attributes.fifo) answer.is_blocked = are_groups_blocked(core, queue, now);
     answer.failures = failures_of(core, queue, view, now);
-    if (queue.attributes.rewind > 0)
+    if (queue.attributes.rewind > 0) {
         answer.rewindable = view.tally.done - count_lapsed(core.store, queue, view.floors);
+        answer.history_since = restorable_since(core.store, queue, now);
+        answer.history_bytes = rewindable_bytes(queue, answer.rewindable);
+    }
     answer.is_restoring = queue.restore.has_value();
     answer.oldest = oldest_born(core, queue, view, now);
     for (const auto id : core.dead_letter_sources.of(queue))
@@ -809,10 +823,8 @@ Outcome on(Core& core, Namespace space, Stamp now, const Watch& question) {
 }
 
 /// Nothing: it is gone, or was never here.
-std::optional<Stamp> born_of(Core& core, Queue& queue, const Floors& floors, MessageId id) {
-    const auto sequence = find_message(core.store, queue, floors, id);
-    if (!sequence) return std::nullopt;
-    return core.store.blocks.get(queue.id(), *sequence / block_messages).stored(*sequence).born;
+Stamp born_at_sequence(Core& core, const Queue& queue, std::uint64_t sequence) {
+    return core.store.blocks.get(queue.id(), sequence / block_messages).stored(sequence).born;
 }
 
 Outcome on(Core& core, Namespace space, Stamp now, const PeekRewind& question) {
@@ -824,17 +836,22 @@ Outcome on(Core& core, Namespace space, Stamp now, const PeekRewind& question) {
     const auto earliest =
         core.store.time.born_by(now, std::chrono::seconds{queue.attributes.rewind});
     auto since = complete_history_since(queue, earliest);
+    const auto peeked = [&](Stamp to, std::uint64_t from, std::uint64_t first_wanted) {
+        if (start_of(queue.lost_until) > std::max(to, earliest))
+            if (const auto gap = lapsed_sends_until(core.store, queue, first_wanted); gap > to)
+                since = std::max(since.value_or(gap), gap);
+        return RewindPeeked{to, count_in(core.store, queue, from, queue.next).done, since};
+    };
     if (question.to == decltype(question.to){PeekRewind::oldest})
-        return RewindPeeked{earliest, count_in(core.store, queue, floors.rewind, queue.next).done,
-                            since};
+        return peeked(earliest, floors.rewind, floors.rewind);
     const auto* id = std::get_if<MessageId>(&question.to);
-    const auto to = id ? born_of(core, queue, floors, *id)
-                       : core.store.time.at_wall(std::get<Stamp>(question.to));
-    if (!to) return refuse(Reason::message_missing, "startMessageId");
-    const auto from = rewind_start(core, queue, floors, *to, now);
-    if (!from) return tl::unexpected(from.error());
-    if (since == earliest) since = std::min(earliest, *to);  // `to` may be up to 1 s too early.
-    return RewindPeeked{*to, count_in(core.store, queue, *from, queue.next).done, since};
+    const auto sequence = id ? find_message(core.store, queue, floors, *id) : std::nullopt;
+    if (id && !sequence) return refuse(Reason::message_missing, "startMessageId");
+    const auto to = sequence ? born_at_sequence(core, queue, *sequence)
+                             : core.store.time.at_wall(std::get<Stamp>(question.to));
+    const auto from = CMQ_TRY(rewind_start(core, queue, floors, to, now));
+    if (since == earliest) since = std::min(earliest, to);  // `to` may be up to 1 s too early.
+    return peeked(to, from, sequence.value_or(from));
 }
 
 Outcome on(Core& core, Namespace space, Stamp now, const PeekRestore& question) {

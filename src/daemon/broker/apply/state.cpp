@@ -14,6 +14,7 @@
 #include "broker/apply/quotas.h"
 #include "broker/apply/withholding.h"
 #include "broker/codec.h"
+#include "broker/queue/history_budget.h"
 #include "broker/shards/shard_view.h"
 
 namespace cmq::broker {
@@ -51,6 +52,7 @@ struct ToWall {
     void operator()(QueueView& view) const {
         turn(view.created, view.modified, view.oldest);
         turn(view.failures);
+        if (view.history_since) turn(*view.history_since);
     }
     void operator()(QueuesCounted& all) const {
         for (auto& queue : all.queues) {
@@ -235,6 +237,13 @@ State::Overview State::overview(std::size_t most, Stamp now) {
     return {std::move(busy), std::move(namespaces), shard().ledgers(most), core.store.dropped};
 }
 
+TrimHistory State::plan_trim(std::uint64_t budget, Stamp now) {
+    auto& core = parts_->core;
+    auto trim = choose_cuts(core.store, core.queues, budget, std::max(core.clock, now));
+    core.store.blocks.trim();
+    return trim;
+}
+
 State::OldLimits State::count_old_limits() const {
     auto& core = parts_->core;
     OldLimits counts;
@@ -252,8 +261,8 @@ State::OldLimits State::count_old_limits() const {
             counts.topics += has_old_size;
         } else if (kind_of(queue.space) == Kind::queue) {
             const auto* undecided = core.undecided(queue);
-            // SQS has the same retention, but gives a queue neither that size nor a history.
-            const bool is_like_sqs = its.rewind == 0 || its.sqs_redrive;
+            // SQS has the same retention, but gives a queue neither that size nor a named period.
+            const bool is_like_sqs = its.rewind == 0 || its.rewind_auto || its.sqs_redrive;
             counts.queues += has_old_size || (its.retention == retention.usual && !is_like_sqs) ||
                              (undecided && named_query_limit(*undecided) == max_queries.usual);
         }
@@ -436,6 +445,7 @@ State::Counts State::counts() const {
     counts.delayed = tally.delayed - foreign.delayed;
     counts.rewindable = tally.done - foreign.done;
     counts.added_history = core.store.added.messages - core.store.foreign.added.messages;
+    counts.added_history_cost = added_history_cost(core.store);
     counts.held_in_memory = held;
     counts.schedules = core.schedules.count();
     counts.next_run = core.schedules.next_run();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "api/format_version.h"
 #include "base/result.h"
@@ -76,9 +77,18 @@ Second Chunk::oldest_added(std::uint64_t block) const {
 void Chunk::set_oldest_added(std::uint64_t block, Second oldest) {
     const auto place = static_cast<std::uint16_t>(block - first_block());
     auto at = std::ranges::lower_bound(added_blocks, place, {}, &AddedBlock::place);
-    if (at != added_blocks.end() && at->place == place) at = added_blocks.erase(at);
+    const bool is_listed = at != added_blocks.end() && at->place == place;
+    const auto former = std::exchange(oldest_added_, std::min(oldest_added_, oldest));
+    const bool was_oldest = is_listed && at->oldest == former;
+    if (is_listed) at = added_blocks.erase(at);
     if (oldest != no_second) added_blocks.insert(at, {place, oldest});
     if (added_blocks.empty()) added_blocks.shrink_to_fit();
+    if (!was_oldest || oldest <= former) return;
+    oldest_added_ = no_second;
+    for (const auto& entry : added_blocks) {
+        oldest_added_ = std::min(oldest_added_, entry.oldest);
+        if (oldest_added_ == former) return;  // None is older.
+    }
 }
 
 FormatVersion Chunk::version() const {
@@ -121,6 +131,7 @@ bool Chunk::decode(std::string_view row) {
             last.oldest += static_cast<Second>(in.zigzag());
             if (last.place >= chunk_blocks || !has(first_block() + last.place)) return false;
             added_blocks.push_back(last);
+            oldest_added_ = std::min(oldest_added_, last.oldest);
         }
     }
     return can_read_row(version, this->version()) && in.done();

@@ -35,6 +35,8 @@ struct Tally {
 struct AddedHistory {
     std::uint64_t messages = 0, bytes = 0;
 
+    /// What it takes of the budget of automatic history, in bytes.
+    std::uint64_t cost() const { return bytes + messages * history_message_bytes; }
     void operator+=(const AddedHistory& other) {
         messages += other.messages;
         bytes += other.bytes;
@@ -68,6 +70,7 @@ public:
     /// AddedBlock::oldest of a block; no_second: it has no added history.
     Second oldest_added(std::uint64_t block) const;
     void set_oldest_added(std::uint64_t block, Second oldest);
+    Second oldest_added() const { return oldest_added_; }  // of all its blocks
 
     std::string encoded() const override;
     bool decode(std::string_view row);
@@ -85,6 +88,7 @@ private:
     FormatVersion version() const;  // the oldest that can express the chunk
 
     std::array<std::uint64_t, chunk_blocks / 64> present_{};  // blocks that exist
+    Second oldest_added_ = no_second;  // spares a scan of days of history at each expiry
 };
 
 }  // namespace cmq::broker

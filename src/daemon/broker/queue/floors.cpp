@@ -130,6 +130,8 @@ void leave_rewind_period(Store& store, Queue& queue, std::int64_t period, Stamp 
     raise_deletion_floor(store, queue, deletion_floor_at(store, queue, now));
 }
 
+void add_all_history(Store& store, Queue& queue) { raise_rewind_floor(store, queue, queue.next); }
+
 void lower_rewind_floor(Store& store, Queue& queue, Stamp now) {
     if (queue.attributes.rewind == 0 || needs_sweep(queue)) return;
     const auto kept_from = first_born_after(store, queue, rewind_cut(store, queue, now));
@@ -244,7 +246,10 @@ std::int64_t sweep(Store& store, Queue& queue, Stamp now, std::int64_t budget) {
         const auto start = std::max(queue.swept.rewind, queue.swept.retention);
         queue.swept.rewind = sweep_blocks(store, queue, start, queue.floors.rewind, budget);
         queue.rewinds.forget_below(queue.swept.rewind);
+        const auto cost = queue.added.cost();
         budget = sweep_lapsed(store, queue, budget);
+        if (queue.attributes.rewind_auto && queue.clearing_bytes == 0)  // A trim needs the space.
+            store.stripes.note_cleared(cost - std::min(cost, queue.added.cost()));
         if (!queue.swept.has_lapsed)
             store.stripes.note_cleared(std::exchange(queue.clearing_bytes, 0));
     }

@@ -16,6 +16,9 @@ void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born, E
 /// Call it before the queue's rewind attribute becomes `period`. Gives up what the present period
 /// no longer covers, and all deleted messages if `period` is 0.
 void leave_rewind_period(Store& store, Queue& queue, std::int64_t period, Stamp now);
+/// Lets the sweep make all deleted messages added history, as a switch to automatic history needs.
+/// RewindQueue cannot reach them until the sweep is done.
+void add_all_history(Store& store, Queue& queue);
 /// Lowers the rewind floor after the queue's attribute was raised, so that messages deleted from
 /// now on are kept. Does nothing until everything below the floor is swept, or dropped messages
 /// would return.

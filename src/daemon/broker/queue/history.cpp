@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <map>
 
 #include "base/result.h"
+#include "broker/queue/floors.h"
 
 namespace cmq::broker {
 namespace {
@@ -12,6 +14,7 @@ namespace {
 using std::chrono::seconds;
 
 constexpr std::size_t counted_blocks_max = 256;  // by count_lapsed
+constexpr std::size_t weighed_blocks_max = 64;   // by find_cut
 constexpr int previewed_blocks_max = 128;        // A page takes less time than a step of a purge.
 /// The least that a block takes off the sweep's budget. In a fair queue few of its messages lapse
 /// together.
@@ -31,19 +34,60 @@ void plan_expiry(Store& store, Queue& queue, Second deleted) {
 void plan_next_expiry(Store& store, Queue& queue) {
     auto oldest = no_second;
     for (const auto& [number, chunk] : queue.chunks)
-        for (const auto& entry : chunk.added_blocks) oldest = std::min(oldest, entry.oldest);
+        oldest = std::min(oldest, chunk.oldest_added());
     if (oldest != no_second) plan_expiry(store, queue, oldest);
 }
 
 /// Returns the numbers of up to `most` blocks with added history from before second `floor`.
 std::vector<std::uint64_t> lapsed_blocks(const Queue& queue, Second floor, std::size_t most) {
     std::vector<std::uint64_t> numbers;
-    for (const auto& [number, chunk] : queue.chunks)
+    for (const auto& [number, chunk] : queue.chunks) {
+        if (chunk.oldest_added() >= floor) continue;
         for (const auto& [place, oldest] : chunk.added_blocks) {
             if (numbers.size() == most) return numbers;
             if (oldest < floor) numbers.push_back(chunk.first_block() + place);
         }
+    }
     return numbers;
+}
+
+using CostBySecond = std::map<Second, std::uint64_t>;
+
+/// Adds the added history of `block` to `costs`. Returns what it costs in all.
+std::uint64_t weigh_block(const Block& block, CostBySecond& costs) {
+    for (auto left = block.added; left != 0; left &= left - 1) {
+        const auto sequence = block.first_of(left);
+        costs[block.deleted_at(sequence)] +=
+            AddedHistory{1, block.bytes_of(block.bit(sequence))}.cost();
+    }
+    return AddedHistory{ones(block.added), block.bytes_of(block.added)}.cost();
+}
+
+/// Returns the cost of the added history by the second of its deletion. It reads only the first
+/// blocks; each of the others counts as an average block of its chunk, all deleted at once.
+CostBySecond weigh_history(Store& store, const Queue& queue) {
+    CostBySecond costs;
+    std::size_t weighed = 0;
+    for (const auto& [number, chunk] : queue.chunks) {
+        auto cost_left = chunk.added.cost();
+        auto blocks_left = chunk.added_blocks.size();
+        for (const auto& [place, oldest] : chunk.added_blocks) {
+            auto cost = cost_left / blocks_left--;
+            if (weighed++ < weighed_blocks_max) {
+                cost =
+                    weigh_block(store.blocks.get(queue.id(), chunk.first_block() + place), costs);
+            } else {
+                costs.try_emplace(costs.end(), oldest)->second += cost;
+            }
+            cost_left -= cost;
+        }
+    }
+    return costs;
+}
+
+/// Returns the floor at which all added history has lapsed, even what was deleted in this second.
+Second floor_above_all(const Queue& queue, Stamp now) {
+    return std::max(second_of(now), queue.floors.deletion) + 1;
 }
 
 /// Returns the first block from `number` on that may have a deletion of second `since` or later.
@@ -87,7 +131,8 @@ void date_deletion(Store& store, Queue& queue, Chunk& chunk, Block& block, std::
     const auto second = std::max(second_of(store.applied_at), queue.floors.deletion);
     block.set_deleted_at(sequence, second);
     chunk.deletions.include({second, second});
-    if (sequence < queue.floors.rewind || queue.role == QueueRole::subscription)
+    if (sequence < queue.floors.rewind || queue.role == QueueRole::subscription ||
+        queue.attributes.rewind_auto)
         set_added(store, queue, block, block.added | block.bit(sequence));
 }
 
@@ -132,9 +177,32 @@ void raise_deletion_floor(Store& store, Queue& queue, Second target) {
 }
 
 void end_added_history(Store& store, Queue& queue, Stamp now) {
-    raise_deletion_floor(store, queue, std::max(second_of(now), queue.floors.deletion) + 1);
+    raise_deletion_floor(store, queue, floor_above_all(queue, now));
     queue.clearing_bytes = std::max(queue.clearing_bytes, queue.added.bytes);
     queue.due.sweep = now;
+}
+
+Cut find_cut(Store& store, const Queue& queue, std::uint64_t cost, Stamp now) {
+    // Later deletions are dated by the floor, so it must not run away from a clock that moves.
+    const auto latest = store.time.is_still() ? floor_above_all(queue, now) : second_of(now) + 1;
+    Cut cut{queue.floors.deletion, 0};
+    for (const auto& [second, part] : weigh_history(store, queue)) {
+        if (second >= cut.before && (cut.cost >= cost || second >= latest)) break;
+        cut = {std::max(cut.before, second + 1), cut.cost + part};
+    }
+    return cut;
+}
+
+void cut_history(Store& store, Queue& queue, Second before, Stamp now) {
+    raise_deletion_floor(store, queue, std::min(before, floor_above_all(queue, now)));
+    queue.due.sweep = now;
+}
+
+void limit_chains(Store& store, Queue& queue, Stamp now) {
+    if (!queue.attributes.rewind_auto || !queue.groups || queue.groups->size() <= groups_max ||
+        queue.swept.has_lapsed)
+        return;
+    cut_history(store, queue, find_cut(store, queue, queue.added.cost() / 8, now).before, now);
 }
 
 std::int64_t sweep_lapsed(Store& store, Queue& queue, std::int64_t budget) {
@@ -170,6 +238,26 @@ std::uint64_t count_lapsed(Store& store, Queue& queue, const Floors& floors) {
         count += ones(block.lapsed(block.masks(queue.rewinds, floors).done, floors));
     }
     return count;
+}
+
+std::optional<Stamp> restorable_since(const Store& store, const Queue& queue, Stamp now) {
+    const auto earliest = store.time.born_by(now, seconds(queue.attributes.rewind));
+    if (!queue.dates_deletions() || !complete_history_since(queue, earliest)) return std::nullopt;
+    const auto lapsed = queue.swept.has_lapsed ? queue.floors.deletion : Second{0};
+    const auto lost = start_of(std::max(queue.lost_until, lapsed));
+    return std::max({earliest, queue.created, queue.floor_born, lost});
+}
+
+Stamp lapsed_sends_until(Store& store, Queue& queue, std::uint64_t from) {
+    const auto deleted_by = start_of(queue.lost_until);
+    const auto is_whole = [&](std::uint64_t first) {
+        const auto kept = count_in(store, queue, first, queue.next);
+        return first < queue.next && kept.undeleted + kept.done == queue.next - first;
+    };
+    // All that is lost was sent no later than the first message of an unbroken end of the queue.
+    const auto first = from > 0 && is_whole(from - 1) ? from - 1 : from;
+    if (!is_whole(first)) return deleted_by;
+    return std::min(deleted_by, born_from(store, queue, first).value_or(deleted_by));
 }
 
 void begin_restore(Store& store, Queue& queue, Second since) {

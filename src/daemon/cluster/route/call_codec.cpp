@@ -212,6 +212,7 @@ void call_fields(auto& visit, MaybeConst<broker::QueueFacts> auto& v) {
           v.drops, v.accepted, v.waits_by_design, v.attempt.id, v.attempt.receives, v.attempt.state,
           v.attempt.age, v.consumer_seen, v.throughput, v.expiry, v.oldest, v.failing_for,
           v.body_bytes, v.delay_fits, v.retired, v.tickets);
+    visit.since(AnswerVersion{21}, v.rewind, v.rewind_auto);
 }
 void call_fields(auto& visit, MaybeConst<broker::ShardFacts> auto& v) {
     visit(v.queues, v.next, v.is_partial, v.namespaces, v.key_warnings, v.file_operators);

@@ -32,7 +32,7 @@ namespace cmq::cluster {
 
 using AnswerVersion = Id<struct AnswerVersionTag>;
 inline constexpr AnswerVersion oldest_answers{20};  // of the nodes that know `oldest_served_format`
-inline constexpr AnswerVersion newest_answers{20};
+inline constexpr AnswerVersion newest_answers{21};
 
 struct WaitingCall {
     Call call;
