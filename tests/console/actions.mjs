@@ -145,6 +145,15 @@ const queueCases = [
     effect: [peek("tape"), "5"],
   },
   {
+    name: "make the history automatic",
+    given: "cmq queue set tape --rewind 0s",
+    at: "/queues/tape",
+    press: "Edit",
+    fill: { "Rewind period": "auto" },
+    confirm: "Save",
+    effect: [show("queue show tape", "{rewind} {rewind_auto}"), "3d true"],
+  },
+  {
     name: "delete a queue",
     at: "/queues/tape",
     press: "Delete queue",

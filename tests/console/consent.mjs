@@ -72,7 +72,42 @@ async function checkRedrive(tab, broker) {
   assert.equal(await bodiesIn(broker, "bank"), "paid\nundecided");
 }
 
+/** Returns the rewind period of a queue or subscription in seconds, and whether it is automatic. */
+async function rewindOf(tab, { key }, queueName) {
+  const found = await tab.call(key, { Action: "GetQueueAttributes", queueName });
+  return [found.rewindSeconds, found.rewindAuto ?? false];
+}
+
 export const always = {
+  async "history is automatic until a period is named, and its size and start are shown"(test) {
+    const broker = await test.broker();
+    const tab = await test.console(broker);
+    await createAll(tab);
+    await broker.shell(`
+      cmq send orders 12345; cmq publish news 12345; cmq clock advance 3h
+      cmq receive orders; cmq receive news.all`);
+    for (const name of ["orders", "news.all"]) {
+      test.step(name);
+      assert.deepEqual(await rewindOf(tab, broker, name), [259_200, true]);
+      await tab.go(`/queues/${name}`);
+      await tab.shows(tab.main, /Rewindable 1 ?5 B/i, /complete since 3h/i, /Rewind period auto/i);
+
+      await submit(tab, `/queues/${name}`, "Edit", { Retention: "2d" });
+      await tab.notice();
+      assert.equal((await rewindOf(tab, broker, name))[1], true);
+      await tab.shows(tab.card("Settings"), /Retention 2d/i);
+      await submit(tab, `/queues/${name}`, "Edit", { "Rewind period": "2d" });
+      await tab.notice();
+      assert.deepEqual(await rewindOf(tab, broker, name), [172_800, false]);
+
+      await broker.shell(name === "orders" ? "cmq send orders x" : "cmq publish news x");
+      await broker.cmq("receive", name);
+      await tab.shows(tab.card("Settings"), /Rewind period 2d/i);
+      await saveAnyway(tab, broker, name, { "Rewind period": "auto" }, "rewindable");
+      assert.equal((await rewindOf(tab, broker, name))[1], true);
+    }
+  },
+
   async "new objects keep their messages, and a change that drops some asks first"(test) {
     const broker = await test.broker();
     const tab = await test.console(broker);

@@ -104,7 +104,8 @@ export const fullRunOnly = {
 
   async "dialogs shorten the rewind period, and show types and choices"(test) {
     const broker = await test.broker();
-    await broker.shell("cmq queue create orders; cmq send orders one --attribute n:Number=1");
+    await broker.shell(`
+      cmq queue create orders --rewind 1h; cmq send orders one --attribute n:Number=1`);
     const tab = await test.console(broker);
     const alert = tab.dialog.getByRole("alert");
     await tab.go("/queues/orders");

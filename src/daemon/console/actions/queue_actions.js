@@ -317,30 +317,48 @@ async function peekRewind({ api }, params, signal) {
   }
 }
 
+/** @param {{startConsumeTime: number, completeSinceTime?: number}} peeked */
+const gapIn = ({ startConsumeTime, completeSinceTime = 0 }) =>
+  completeSinceTime > startConsumeTime
+    ? ` The history is complete only since ${time(completeSinceTime)}; earlier messages may ` +
+      "be missing."
+    : "";
+
+/**
+ * Looks for a gap after a rewind, since the broker may have trimmed the history after the preview.
+ * @param {Context} context
+ * @param {Params} params As for `peekRewind`.
+ * @param {AbortSignal} signal
+ */
+async function gapAfter(context, params, signal) {
+  if (params.oldest) return "";
+  return peekRewind(context, params, signal).then(
+    gapIn,
+    () => " Could not check that the history was still complete, so messages may be missing.",
+  );
+}
+
 /** @param {Context} context @param {QueueDetails} queue */
 export function rewindQueue(context, queue) {
   const { api } = context;
-  const { queueName, rewindSeconds } = queue;
+  const { queueName, rewindSeconds, rewindAuto } = queue;
   const reach = () =>
     ` The earliest possible time is ${time(api.now() - rewindSeconds * 1000)} (“oldest”). ` +
     "To keep more in future, edit the rewind period.";
+  const kept = rewindAuto
+    ? `up to ${span(rewindSeconds)} after its deletion, as space allows`
+    : `${span(rewindSeconds)} after its deletion`;
   /** @param {Params} target @param {AbortSignal} signal */
   const peek = (target, signal) =>
     peekRewind(context, { queueName, ...target }, signal).catch((error) => {
       throw [10680, 10681].includes(error.number) ? new Error(explain(error) + reach()) : error;
     });
-  /** @param {{startConsumeTime: number, completeSinceTime?: number}} peeked */
-  const gapIn = ({ startConsumeTime, completeSinceTime = 0 }) =>
-    completeSinceTime > startConsumeTime
-      ? ` The history is complete only since ${time(completeSinceTime)}; earlier messages may ` +
-        "be missing."
-      : "";
   openAction(context, {
     title: `Rewind ${queueName}`,
     confirm: "Rewind",
     text:
       `Messages that were deleted since then become ready again, and consumers receive them ` +
-      `once more. A message is kept for ${span(rewindSeconds)} after its deletion. ` +
+      `once more. A message is kept for ${kept}. ` +
       `A message id selects the messages that were sent since that one.`,
     fields: [
       {
@@ -368,7 +386,8 @@ export function rewindQueue(context, queue) {
       const { rewindMsgNum, startConsumeTime } = peeked;
       if (isMessageId(to)) await api.change("RewindQueue", { queueName, startConsumeTime });
       else await api.change("RestoreMessages", { queueName, ...target });
-      return `Rewound ${queueName}: ${counted(rewindMsgNum, "message")} came back.${gapIn(peeked)}`;
+      const gap = gapIn(peeked) || (await gapAfter(context, { queueName, ...target }, signal));
+      return `Rewound ${queueName}: ${counted(rewindMsgNum, "message")} came back.${gap}`;
     },
   });
 }

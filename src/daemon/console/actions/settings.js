@@ -37,7 +37,9 @@ export const forever = 2 ** 31 - 1;
 
 // What the commands give a new object, in place of the API's defaults.
 export const topicDefaults = { maxMsgSize: 2 ** 20 };
-export const queueDefaults = { ...topicDefaults, msgRetentionSeconds: forever, rewindSeconds: 3600 };
+// A cluster whose format has no automatic history keeps the hour instead.
+export const rewindDefaults = { rewindSeconds: 3600, rewindAuto: true };
+export const queueDefaults = { ...topicDefaults, ...rewindDefaults, msgRetentionSeconds: forever };
 export const noBacklogLimits = { maxMsgHeapNum: 0, maxMsgHeapBytes: 0 };
 
 /**
@@ -184,13 +186,18 @@ const retention = numeric(
   "1m to 3650d, or forever",
 );
 
-const rewindPeriod = numeric(
-  "rewindSeconds",
-  "--rewind",
-  "Rewind period",
-  duration,
-  "0s to 15d from the deletion, at most the retention",
-);
+/** @type {Setting} */
+const rewindPeriod = {
+  option: "--rewind",
+  label: "Rewind period",
+  parameter: "rewindSeconds rewindAuto",
+  hint: "0s to 15d, at most the retention; or auto: up to 3d, as space allows",
+  read: ({ rewindAuto, rewindSeconds = 0 }) => (rewindAuto ? "auto" : formatDuration(rewindSeconds)),
+  parse(text) {
+    if (text === "auto") return { rewindAuto: true };
+    return { rewindSeconds: parseDuration(text, this.label), rewindAuto: false };
+  },
+};
 
 /** @type {Setting} */
 export const filterPolicy = {
@@ -300,16 +307,25 @@ export function changedIn(settings, attributes, values) {
 }
 
 /**
- * As with the commands, a shorter retention shortens the rewind period, unless that is given too.
+ * As with the commands, a shorter retention shortens a named rewind period, unless that is given
+ * too. The broker shortens an automatic one by itself.
  * @param {Setting[]} settings @param {Attributes} attributes @param {Values} values
  * @returns {Params}
  */
 export function paramsOf(settings, attributes, values) {
   const params = Object.assign({}, ...settings.map((each) => each.parse(values[each.option])));
-  if (params.msgRetentionSeconds < attributes.rewindSeconds)
+  const isAuto = params.rewindAuto ?? attributes.rewindAuto;
+  if (!isAuto && params.msgRetentionSeconds < attributes.rewindSeconds)
     params.rewindSeconds ??= params.msgRetentionSeconds;
   return params;
 }
+
+/**
+ * Returns for how many seconds a deleted message can be restored at most.
+ * @param {Attributes} attributes
+ */
+const rewindReach = ({ rewindSeconds = 0, msgRetentionSeconds = forever }) =>
+  Math.min(rewindSeconds, msgRetentionSeconds);
 
 /**
  * Returns what saving these values does that their fields do not show.
@@ -317,10 +333,11 @@ export function paramsOf(settings, attributes, values) {
  */
 export function sideEffects(settings, attributes, values) {
   const changed = changedIn(settings, attributes, values);
-  const { rewindSeconds, maxTimeToLive } = paramsOf(changed, attributes, values);
+  const { msgRetentionSeconds, maxTimeToLive } = paramsOf(changed, attributes, values);
+  const kept = Number(msgRetentionSeconds);
   const notes = [];
-  if (rewindSeconds !== undefined && !changed.includes(rewindPeriod))
-    notes.push(`This also shortens the rewind period to ${formatDuration(Number(rewindSeconds))}.`);
+  if (kept < rewindReach(attributes) && !changed.includes(rewindPeriod))
+    notes.push(`This also shortens the rewind period to ${formatDuration(kept)}.`);
   if (maxTimeToLive && !attributes.maxTimeToLive)
     notes.push("For the messages that are already in the queue, the maximum age counts from now.");
   return notes.join(" ");

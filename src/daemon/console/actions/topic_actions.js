@@ -13,7 +13,7 @@ import {
   noBacklogLimits,
   optionsOf,
   paramsOf,
-  queueDefaults,
+  rewindDefaults,
   topicDefaults,
   topicSettings,
 } from "./settings.js";
@@ -159,9 +159,9 @@ export function subscribe(context, topic) {
       // Without a secret, the broker would not sign the function's events.
       const secret = target.protocol === "function" ? newSecret() : undefined;
       const backlog = { msgRetentionSeconds: forever, ...noBacklogLimits };
-      const rewindSeconds = to ? undefined : queueDefaults.rewindSeconds;
+      const history = to ? {} : rewindDefaults;
       const contentType = target.protocol === "http" ? "application/json" : undefined;
-      const settings = { ...backlog, rewindSeconds, secret, contentType };
+      const settings = { ...backlog, ...history, secret, contentType };
       await api.change("Subscribe", { ...params, ...target, ...settings });
       return `Subscribed ${topicName}.${name}.`;
     },

@@ -66,6 +66,9 @@
  * @property {number} createTime
  * @property {number} rewindMsgNum
  * @property {number} rewindSeconds
+ * @property {boolean} [rewindAuto]
+ * @property {number} [rewindSinceTimeMs]
+ * @property {number} [rewindBytes]
  * @property {number} [undecidedMsgNum]
  * @property {number} [retryMsgNum]
  * @property {number} [pauseSeconds]

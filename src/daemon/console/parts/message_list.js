@@ -322,7 +322,7 @@ function nothingFound({ queueName, rewindSeconds }, { examined, next, problem })
     return empty(
       "Rewind is off",
       "Turn it on to keep deleted messages for a while:",
-      command("queue set", [queueName], { "--rewind": "1h" }),
+      command("queue set", [queueName], { "--rewind": "auto" }),
     );
   if (state !== "undeleted")
     return empty(

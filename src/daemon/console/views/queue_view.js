@@ -19,6 +19,7 @@ import {
 } from "./queue_actions.js";
 import { heldBy } from "./rates.js";
 import { redriveAll } from "./redrive.js";
+import { rewindableStats } from "./rewindable.js";
 import { href, queueHref } from "./router.js";
 import { deadLetterQueue, describe, queueSettings } from "./settings.js";
 import { ticketParams, Tickets } from "./tickets.js";
@@ -70,9 +71,7 @@ function counts(queue, now) {
       count(queue.delayMsgNum),
       Boolean(queue.retryMsgNum) && `${count(queue.retryMsgNum ?? 0)} for a retry`,
     ],
-    queue.rewindSeconds > 0
-      ? ["Rewindable", count(queue.rewindMsgNum)]
-      : ["Rewindable", none, "rewind is off"],
+    ...rewindableStats(queue, now),
     ["Oldest message", heldBy(queue) > 0 ? span(now / 1000 - queue.minMsgTime) : none],
     ["Total sent", count(queue.sentMsgNum ?? 0)],
     ...failureStats(queue),

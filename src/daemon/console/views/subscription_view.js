@@ -10,6 +10,7 @@ import { MessageList, messageParams } from "./message_list.js";
 import { pauseBadge, pauseButton, purgeQueue, resume, rewindQueue } from "./queue_actions.js";
 import { heldBy } from "./rates.js";
 import { redriveSubscription } from "./redrive.js";
+import { rewindableStats } from "./rewindable.js";
 import { queueHref, topicHref } from "./router.js";
 import { describe, subscriptionSettings } from "./settings.js";
 import { editSubscription, retryNow, testSubscription } from "./subscription_actions.js";
@@ -123,6 +124,7 @@ export function subscriptionView(context, { topic, name }) {
           ],
           ["Delivered", count(subscription.deliveredMsgNum)],
           ["Dead letters", count(subscription.deadLetterMsgNum)],
+          ...(subscription.protocol === "pull" ? rewindableStats(backlog, api.now()) : []),
           ...failureStats(subscription),
         ]),
         failureCard({ ...subscription, createTime: backlog.createTime }, api.now()),
