@@ -54,9 +54,12 @@ private:
 };
 
 /// What SNS keeps in attributes, such as the token of a confirmation, is hidden like a secret.
+/// Of a rewind period and the flag for automatic history, only the one that applies is noted.
 template <class Attributes>
 void note_attributes(AuditDetail& detail, const Attributes& attributes,
-                     const typename Attributes::Changes& changes) {
+                     typename Attributes::Changes changes) {
+    if (changes.rewind_auto.value_or(false)) changes.rewind.reset();
+    if (changes.rewind) changes.rewind_auto.reset();
     for_each_set(attributes, changes, [&detail](const auto& row, const auto& value) {
         bool is_hidden = false;
         if constexpr (requires { row.secrecy; })
