@@ -277,7 +277,7 @@ class Report:
             f"NATS {given['nats']}: JetStream, three replicas in files, with its defaults. It acknowledges a send "
             "**without a sync**, so a power cut of all nodes can lose it. " + self.synced_nats_note(),
             self.valkey_note(),
-            f"cmq {given['cmq']}: a queue with default settings, which include a rewind of one hour. It acknowledges a "
+            f"cmq {given['cmq']}: a queue with default settings, which include rewind. It acknowledges a "
             f"send when {synced} synced it. SQS is the JSON protocol with Signature Version 4.",
             "The limit is a bare log with clients and two followers on sockets, and no protocol or queue. It "
             f"acknowledges a send when {synced} synced it. \"of limit\" compares cmq TCP with it.",

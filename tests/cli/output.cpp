@@ -39,7 +39,7 @@ TEST_SUITE("cli") {
                   .out == "t1\t{\"t1\"}\nt2\t{\"t2\"}\n");
         CHECK(
             broker().cmq({"queue", "show", "t1", "-o", "template={rewind} {ready} {oldest}"}).out ==
-            "1h 0 -\n");
+            "3d 0 -\n");
         CHECK(broker().cmq({"context", "check", "-o", R"(template={queues}\0)"}).out ==
               std::string("2\0", 2));
         CHECK(broker().cmq({"version", "-o", R"(template={cmq}\n)"}).out.find("\n\n") ==
@@ -114,12 +114,14 @@ Messages:
   undecided transactions        0
   deleted, can be rewound       0
   dropped                       0
+  history complete since        *
+  history size                  0 bytes
 
 Settings:
   visibility timeout            30s
   polling wait                  0s
   retention                     forever
-  rewind                        1h
+  rewind                        auto (up to 3d)
   maximum body size, bytes      1048576
   maximum messages              100000000
   delay                         0s
@@ -151,7 +153,8 @@ Settings:
         REQUIRE(broker().cmq({"queue", "create", "whole"}).status == 0);
         const auto piped = broker().cmq({"queue", "show", "whole", "-o", "table"}).out;
         CHECK(piped.starts_with("queue                         whole\nid  "));
-        CHECK(piped.ends_with("false\nresumes in                    -\n"));
+        CHECK(piped.find("false\nresumes in                    -\n") != piped.npos);
+        CHECK(piped.ends_with("\nhistory size                  0 bytes\n"));
         const auto wide = shown_on_terminal("whole", "wide");
         CHECK(std::ranges::count(wide, '\n') == std::ranges::count(piped, '\n'));
         CHECK(shown_on_terminal("whole", "plain").find("\nmax_age\t-\n") != std::string::npos);

@@ -103,11 +103,11 @@ TEST_SUITE("cli") {
 
     SCENARIO("a rewind reaches the oldest kept message, and says how to keep more") {
         const Broker own;
-        good(own.cmq({"queue", "create", "q"}));
+        good(own.cmq({"queue", "create", "q", "--rewind", "1h"}));
         good(own.cmq({"send", "q", "old"}));
         good(own.cmq({"receive", "q"}));
         good(own.cmq({"clock", "advance", "2h"}));
-        check_told(own.cmq({"rewind", "q", "--to", "oldest"}), 0, "cmq queue set q --rewind 2h");
+        check_told(own.cmq({"rewind", "q", "--to", "oldest"}), 0, "cmq queue set q --rewind auto");
         check_told(own.cmq({"rewind", "q", "--to", "yesterday"}), 2,
                    "the earliest possible time is 2");
         check_told(own.cmq({"rewind", "q", "--to", "tomorrow 12:00"}), 2, "is in the future");

@@ -30,7 +30,7 @@ std::string succeed(const Words& words, const std::string& input = {},
     return outcome.out;
 }
 
-/// Without rewind, as SQS creates queues: nothing is left of a deleted message.
+/// Without rewind, as SQS creates queues in production: nothing is left of a deleted message.
 void create_plain(const std::string& queue, Words options = {},
                   const Broker& broker = shared_broker()) {
     options.insert(options.begin(), {"queue", "create", queue, "--rewind", "0s"});

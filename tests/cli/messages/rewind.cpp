@@ -44,7 +44,8 @@ std::string offered_in(const std::string& errors) {
 TEST_SUITE("cli") {
     SCENARIO("rewind: an old backlog returns until the period has passed since its deletion") {
         Broker own;
-        play(own, R"(cmq queue create q; seq 199 | cmq send q --lines; cmq send q 200 --delay 2h
+        play(own, R"(cmq queue create q --rewind 1h
+            seq 199 | cmq send q --lines; cmq send q 200 --delay 2h
             cmq clock advance 3h; cmq receive q --count 200; cmq clock advance 5m)");
         own.stop();
         own.restart();
@@ -63,7 +64,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("rewind: a time selects by the deletion, and a message id by the send") {
         const Broker own;
-        play(own, "cmq queue create q");
+        play(own, "cmq queue create q --rewind 1h");
         const auto id = output_of(own, "printf %s $(cmq send q late --delay 20m)");
         play(own, "use 2; cmq clock advance 21m; cmq receive q");
         CHECK(look(own, id, false)["messages"] == 3);
@@ -88,7 +89,7 @@ TEST_SUITE("cli") {
             seq 3 | cmq publish t --lines; cmq receive t.s --count 3; seq 4 5 | cmq publish t --lines
             cmq receive t.s --count 2)");
         const auto shown = own.json({"subscription", "show", "t", "s"});
-        CHECK(shown["rewind"] == 3600);
+        CHECK(shown["rewind"] == 259'200);
         CHECK(shown["dropped"] == 0);
         CHECK(own.cmq({"rewind", "t.s", "--to", "10m"}).status == 7);
         play(own, "cmq subscription set t s --max-messages 5");
@@ -97,7 +98,7 @@ TEST_SUITE("cli") {
         play(own, "cmq subscription set t s --rewind 0s");
         const auto refused = own.cmq({"rewind", "t.s", "--to", "10m"});
         CHECK(refused.status == 2);
-        CHECK(has(refused.err, "cmq subscription set t.s --rewind 1h"));
+        CHECK(has(refused.err, "cmq subscription set t.s --rewind auto"));
     }
 
     SCENARIO("rewind: only a named subscription without a target has the setting") {
@@ -111,17 +112,17 @@ TEST_SUITE("cli") {
                              "for name in read long fed; do "
                              "cmq subscription show t $name -o 'template={rewind}'; done | xargs");
         };
-        CHECK(periods() == "1h 1d 0s\n");
+        CHECK(periods() == "3d 1d 0s\n");
         output_of(own,
                   R"(cmq apply --export > exported.yaml; cmq subscription set t read --rewind 5m
             cmq subscription set t long --to queue:q)");
         CHECK(periods() == "5m 0s 0s\n");
         output_of(own, "cmq apply file.yaml --defaults --yes");
-        CHECK(periods() == "1h 1d 0s\n");
+        CHECK(periods() == "3d 1d 0s\n");
         output_of(own,
                   "cmq subscription delete t.read; cmq subscription set t.long --rewind 0s;"
                   "cmq apply exported.yaml");
-        CHECK(periods() == "1h 1d 0s\n");
+        CHECK(periods() == "3d 1d 0s\n");
         CHECK(own.cmq({"subscribe", "t", "x", "--to", "queue:q", "--rewind", "1h"}).status == 2);
         CHECK(own.cmq({"subscription", "set", "t", "fed", "--rewind", "1h"}).status == 2);
         CHECK(own.cmq({"subscribe", "t", "--rewind", "1h"}).status == 2);
@@ -156,8 +157,8 @@ TEST_SUITE("cli") {
     SCENARIO("partial rewind: after a raise it warns, also after a restart, until the gap is old") {
         Broker own;
         play(own,
-             "cmq queue create q; use 100; cmq clock advance 3h; use 5; cmq queue set q --rewind "
-             "5h");
+             "cmq queue create q --rewind 1h; use 100; cmq clock advance 3h; use 5;"
+             "cmq queue set q --rewind 5h");
         const auto since = look(own, "4h", true)["complete_since"].get<std::string>();
         own.stop();
         own.restart();
@@ -183,6 +184,10 @@ TEST_SUITE("cli") {
                  "create q --rewind 0s; use 3",
                  ("create q --rewind 0s; seq 3 | cmq send q --lines; cmq clock advance 2h;"
                   "cmq queue set q --rewind 3h; cmq receive q --count 3"),
+                 ("create q --rewind 1h; seq 3 | cmq send q --lines; cmq clock advance 2h;"
+                  "cmq receive q --count 3"),
+                 ("create q --rewind 1h; seq 3 | cmq send q --lines; cmq clock advance 2h;"
+                  "cmq receive q --count 3; cmq clock advance 2h"),
                  ("create q; seq 3 | cmq send q --lines; cmq clock advance 2h;"
                   "cmq receive q --count 3"),
                  ("create q; seq 3 | cmq send q --lines; cmq clock advance 2h;"
@@ -190,6 +195,7 @@ TEST_SUITE("cli") {
                  "create q --rewind 1d; use 3; cmq clock advance 2h; cmq queue set q --rewind 1h",
                  "create q --rewind 1d; use 3; cmq clock advance 2h; cmq queue set q --rewind 3h",
                  "create q --rewind 1d; use 3; cmq queue set q --rewind 0s",
+                 "create q --rewind 1h; use 3; cmq clock advance 2h; cmq queue set q --rewind 3h",
                  "create q; use 3; cmq clock advance 2h; cmq queue set q --rewind 3h",
                  "create q --retention 1h; seq 3 | cmq send q --lines; cmq clock advance 2h",
                  "create q --rewind 1d; use 2; cmq queue purge q --yes; use 1",

@@ -136,7 +136,7 @@ TEST_SUITE("cli") {
     SCENARIO("consent: a shorter retention needs it only if messages are older") {
         const Broker broker;
         good(broker.shell(R"(
-            cmq queue create q; seq 3 | cmq send q --lines; cmq receive q
+            cmq queue create q --rewind 1h; seq 3 | cmq send q --lines; cmq receive q
             cmq clock advance 2d; cmq send q young)"));
         check_no_loss(broker, "cmq queue set q --retention 3d");
         check_no_loss(broker, "cmq queue set q --max-messages 1 --rewind 0");

@@ -186,7 +186,10 @@ TEST_SUITE("cli") {
     SCENARIO("consuming an old backlog frees a disk, and a rewind reports the gap") {
         SmallDisk disk(small_megabytes);
         const Broker broker(disk.path() / "data");
-        good(broker.cmq({"queue", "create", "orders"}));
+        std::string period;
+        WHEN("the period is named") { period = "1h"; }
+        WHEN("it is automatic") { period = "auto"; }
+        good(broker.cmq({"queue", "create", "orders", "--rewind", period}));
         send_until(broker, exit_throttled);
         good(broker.shell("cmq clock advance 2h; cmq receive orders --drain > /dev/null"));
         await("free space", [&] { return free_megabytes(disk) >= 16; });
@@ -297,7 +300,7 @@ TEST_SUITE("cli") {
         SmallDisk disk(small_megabytes);
         const Broker broker(disk.path() / "data");
         OnCall person{{.environment = broker.environment()}};
-        good(person.shell(R"sh(cmq queue create q &&
+        good(person.shell(R"sh(cmq queue create q --rewind 1h &&
             yes "$(printf %50000d 1)" | head -n 400 | cmq send q --lines &&
             cmq receive q --drain > /dev/null && cmq send q kept)sh"));
         await("a disk that stays full", [&] {

@@ -201,9 +201,10 @@ const std::vector<Trouble> troubles{
      "for _ in $(seq 300); do cmq doctor | grep quota-exhausted && break; "
      "seq 2 | cmq send q --lines --timeout 300ms || :; done; "},
     {"rewind-holds-space", "3 bytes of deleted",
-     "cmq queue create q; cmq namespace set default --max-bytes 3; cmq send q one; "
+     "cmq queue create q --rewind 1d; cmq namespace set default --max-bytes 3; cmq send q one; "
      "cmq receive q; cmq send q two 2>&1 | grep rewind; "
      "cmq queue list --bytes | grep \" 3$\"; "},
+    {"rewind-short", "an hour", "cmq queue create q --rewind 1h; "},
     {"faults-pending", "2 pending faults", "cmq chaos --fail-next 2; "},
     {"clock-stopped", "stands still", "cmq clock freeze; "},
 };
