@@ -24,6 +24,8 @@ using std::chrono::milliseconds;
 
 constexpr broker::Range failing_exit_statuses{1, 255, 1};
 constexpr broker::Range lambda_batch{1, 10, 10}, plain_batch{1, 1'000, 1};
+/// The default limits of a watcher's backlog. A watcher is a `cmq subscribe` that prints.
+constexpr std::int64_t watcher_messages = 10'000, watcher_bytes = std::int64_t{16} << 20;
 
 bool is_runnable(const std::string& name) { return check_program(name).has_value(); }
 
@@ -42,6 +44,7 @@ struct Taking : Command {
     std::uint32_t parallel = 1;
     std::vector<std::string> program;                 // with its arguments
     std::function<void(client::Client&)> keep_alive;  // as in Consumer::Options
+    std::optional<receiving::MissedMessages> missed;  // of a watcher
 
     bool has_program() const { return !program.empty(); }
 
@@ -235,6 +238,7 @@ private:
         if (has_program())
             label.program += ' ' + to_utf8_lossy(program[0].substr(program[0].rfind('/') + 1));
         options.keep_alive = keep_alive;
+        if (missed) options.missed = &*missed;
         return options;
     }
 
@@ -545,6 +549,10 @@ struct Subscribe : Taking {
             "Without NAME, prints messages published from now on, until interrupted. This "
             "temporary subscription is deleted on exit, or after five minutes without contact.");
         arguments.about(
+            "While the output falls behind, the broker keeps the newest 10,000 messages for it, "
+            "and at most 16 MiB; --max-messages and --max-size change these limits. cmq warns at "
+            "each gap, and its exit status is then 12. The limits do not apply to a program.");
+        arguments.about(
             "With NAME, creates a durable subscription. --to delivers its messages to a queue, or "
             "pushes them to an HTTP endpoint. Without --to, they are kept for `cmq "
             "receive TOPIC.NAME`. If the subscription already exists with these options, nothing "
@@ -571,11 +579,7 @@ struct Subscribe : Taking {
     Status run(Context& context) override {
         auto options = CMQ_TRY(checked(given));
         warn_of_secret(options.secret, given, context.err);
-        if (!name &&
-            options != client::SubscribeOptions{.tags = options.tags, .bindings = options.bindings})
-            return fail(Code::invalid, "--to and its related options need a NAME: cmq subscribe " +
-                                           topic + " NAME ...");
-        if (name) CMQ_TRY(check_named(context, options));
+        CMQ_TRY(name ? check_named(context, options) : check_unnamed(options));
         CMQ_TRY(prepare_for_programs(context));
         auto connection = CMQ_TRY(context.client_options());
         auto client = CMQ_TRY(client::Client::open(connection));
@@ -591,11 +595,16 @@ struct Subscribe : Taking {
             if (options.to.empty()) warn_of_unfed_queue(context, client, *name);
             return {};
         }
+        if (auto& limits = options.attributes; !has_program()) {
+            limits.max_messages = limits.max_messages.value_or(watcher_messages);
+            limits.max_bytes = limits.max_bytes.value_or(watcher_bytes);
+        }
         live_ = CMQ_TRY(LiveSubscription::begin(
             client, topic, std::move(options),
             has_program() ? broker::live_worker_prefix : broker::watcher_prefix));
         queue = live_->queue();
         follows = true;
+        if (!has_program()) missed.emplace(queue);
         keep_alive = [this](client::Client& with) { live_->renew(with); };
         const auto taken = take_messages(context);
         // The subscription expires by itself, so its deletion is not worth a long wait.
@@ -604,12 +613,41 @@ struct Subscribe : Taking {
         if (has_abandoned_broker || context.status == exit_code::interrupted)
             client.set_deadline(Steady::clock::now() +
                                 std::chrono::seconds{has_abandoned_broker ? 0 : 3});
+        if (const auto more = missed ? missed->at_end(client) : 0; more > 0)
+            context.err << "cmq: " << receiving::gap_warning(more) << '\n';
         if (const auto ended = live_->end(client); taken && !ended)
             context.err << "cmq: " << ended.error().message << '\n';
-        return taken;
+        return with_gaps(context, taken);
     }
 
 private:
+    /// A signal or --timeout is the usual end of a watcher, so a gap takes the place of either.
+    Status with_gaps(Context& context, const Status& taken) const {
+        if (!missed || missed->total() == 0) return taken;
+        if (!taken && taken.error().code != Code::timed_out) return taken;
+        context.err << "cmq: the output lacks " << counted(missed->total(), "message")
+                    << "; to keep more, raise --max-messages and --max-size, or give a NAME\n";
+        context.status = exit_code::unavailable;
+        return {};
+    }
+
+    Status check_unnamed(const client::SubscribeOptions& options) const {
+        const auto& limits = options.attributes;
+        client::SubscribeOptions allowed{.tags = options.tags, .bindings = options.bindings};
+        allowed.attributes.max_messages = limits.max_messages;
+        allowed.attributes.max_bytes = limits.max_bytes;
+        const auto advice = " a NAME: cmq subscribe " + topic + " NAME ...";
+        if (options != allowed)
+            return fail(Code::invalid, "--to and its related options need" + advice);
+        if (has_program() && (limits.max_messages || limits.max_bytes))
+            return fail(Code::invalid,
+                        "with a program, --max-messages and --max-size need" + advice);
+        if (limits.max_messages == broker::no_backlog_limit ||
+            limits.max_bytes == broker::no_backlog_limit)
+            return fail(Code::invalid, "a backlog without a limit needs" + advice);
+        return {};
+    }
+
     /// NAME is easily taken for the target. A key that may not see the queue gets no warning.
     void warn_of_unfed_queue(const Context& context, client::Client& client,
                              const std::string& subscription) const {

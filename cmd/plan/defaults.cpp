@@ -29,6 +29,18 @@ Defaulted<Changes> table_defaults(const broker::AttributeTable<Values, Changes>&
     return all;
 }
 
+/// The same for a table with --rewind. If the default is `auto`, then `usual.rewind` is the period
+/// that takes its place below format 22, and `present` may have either.
+template <class Changes, class Values>
+Defaulted<Changes> defaults_with_rewind(const broker::AttributeTable<Values, Changes>& table,
+                                        const Changes& given, Values present, const Values& usual) {
+    if (given.rewind_auto.value_or(present.rewind_auto && usual.rewind_auto))
+        present.rewind = usual.rewind;
+    auto all = table_defaults(table, given, present, usual);
+    if (all.changes.rewind && !given.rewind) all.changes.rewind_auto = usual.rewind_auto;
+    return all;
+}
+
 }  // namespace
 
 broker::Attributes new_queue(const QueueWish& queue, std::optional<std::int64_t> retention) {
@@ -36,6 +48,7 @@ broker::Attributes new_queue(const QueueWish& queue, std::optional<std::int64_t>
     (void)broker::change(broker::queue_table, usual, with_queue_defaults({}));  // all are in range
     if (queue.has_amazon_rules) usual.retention = broker::retention.usual;
     usual.rewind = queue.has_amazon_rules ? 0 : new_rewind(retention.value_or(usual.retention));
+    usual.rewind_auto = !queue.has_amazon_rules;
     return usual;
 }
 
@@ -53,7 +66,10 @@ client::SubscriptionDetails new_subscription(const SubscriptionWish& subscriptio
     usual.content = "json";
     if (subscription.has_amazon_rules) return usual;
     auto defaults = with_subscription_defaults({});
-    if (!subscription.given.to.empty()) defaults.attributes.rewind.reset();
+    if (!subscription.given.to.empty()) {
+        defaults.attributes.rewind.reset();
+        defaults.attributes.rewind_auto.reset();
+    }
     return changed(std::move(usual), defaults);
 }
 
@@ -61,8 +77,10 @@ Defaulted<broker::AttributeChanges> queue_defaults(
     const QueueWish& queue, const broker::AttributeChanges& given,
     const broker::Attributes& present,
     const std::optional<broker::TransactionPolicy>& transactions) {
-    auto all =
-        table_defaults(broker::queue_table, given, present, new_queue(queue, given.retention));
+    auto if_new = new_queue(queue, given.retention);
+    // Amazon's rules accept `auto`, too, which a development broker gives to the queues of SQS.
+    if (present.rewind_auto) if_new.rewind_auto = true;
+    auto all = defaults_with_rewind(broker::queue_table, given, present, if_new);
     const auto reset = [&all](const char* key, auto& wanted, const auto& value, auto usual) {
         if (wanted || value == usual) return;
         wanted = usual;
@@ -92,7 +110,7 @@ Defaulted<client::SubscribeOptions> subscription_defaults(
         values.headers = present.headers_digest;
         values.basic_auth = present.basic_auth_digest;
     }
-    auto rows = table_defaults(broker::subscription_table, given.attributes, values, usual);
+    auto rows = defaults_with_rewind(broker::subscription_table, given.attributes, values, usual);
     auto its = given;
     its.attributes = rows.changes;
     // The limit goes with the dead-letter queue.

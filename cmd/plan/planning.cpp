@@ -106,7 +106,7 @@ Status check_subscription(const client::SubscriptionDetails& after,
         return fail(Code::invalid, "dead_letter and max_receives must be given together");
     if (!attributes.dead_letters.empty() && after.to.starts_with("queue:"))
         return fail(Code::invalid, "dead_letter is not for a subscription to queue:NAME");
-    if (attributes.rewind > 0 && !after.to.empty())
+    if ((attributes.rewind > 0 || attributes.rewind_auto) && !after.to.empty())
         return fail(Code::invalid, "rewind is for a subscription that is read with cmq receive");
     if (attributes.final_4xx && (after.to.empty() || after.to.starts_with("queue:")))
         return fail(Code::invalid, "final_4xx is for a subscription that pushes to an endpoint");
@@ -357,6 +357,7 @@ private:
         const auto policy = present ? present->transactions : std::nullopt;
         if (resets_ && !is_new) *given = queue_defaults(queue, *given, before, policy).changes;
         *given = with_sizes_for(before, fitted(*given, before));
+        if (!is_new) broker::drop_optional_rewind_auto(*given, CMQ_TRY(client_.format()));
         const auto shown = settings_of(before, policy);
         before.fifo = queue.fifo.value_or(before.fifo);
         if (queue.priorities.value_or(false)) given->priorities = before.priorities = true;
@@ -378,9 +379,10 @@ private:
         if (sends || (action != Action::keep && (given->delay || given->retention)))
             CMQ_TRY(check_delay(queue, *after));
         if (is_new) given->retention = after->retention;
-        if (is_new) given->rewind = after->rewind;
+        if (is_new && !after->rewind_auto) given->rewind = after->rewind;
         auto& step = steps.emplace_back(Step{action, "queue", queue.name, std::move(all)});
         if (is_new) plan_creation(step, queue, with_queue_defaults(*given));
+        if (is_new) CMQ_TRY(check_new_rewind(step, queue.place, *given));
         if (action == Action::change) CMQ_TRY(plan_change(step, queue, *given));
         require(step, broker::needs_of(*given), queue.name);
         if (!is_new) step.omitted = queue_defaults(queue, *given, *after, policy).keys;
@@ -433,6 +435,14 @@ private:
         err_ << "cmq: warning: cannot tell in advance whether the change of "
              << in_quotes(step.name) << " drops messages: " << printable(error.message) << '\n';
         return {};
+    }
+
+    /// Refuses `rewind: auto` for a new object below format 22. For a change, the dry run does.
+    Status check_new_rewind(Step& step, config::Place place, const auto& given) const {
+        if (!client::needs_auto_rewind(given)) return {};
+        const auto known = context_.home.require_format(broker::format_22, "rewind: auto");
+        if (known) return {};
+        return note_loss(step, place, tl::unexpected(known.error()));
     }
 
     /// Returns whether lost history needs consent. It always does if --defaults shortens a period
@@ -492,10 +502,11 @@ private:
             if (planned.error().code == Code::invalid) return std::optional<bool>();
             return tl::unexpected(planned.error());
         };
-        // The format in force may lack `none` even where that makes no difference.
+        // The format in force may lack `none` or `auto` even where that makes no difference.
         std::set<std::string> suspects;
         for (const auto& [key, value] : wish.written)
-            if (value == "none" || std::ranges::count(whole.differences, key, &Difference::key) > 0)
+            if (value == "none" || value == "auto" ||
+                std::ranges::count(whole.differences, key, &Difference::key) > 0)
                 suspects.insert(key);
         const auto keys = CMQ_TRY(keys_to_skip(Words(suspects.begin(), suspects.end()), is_safe));
         CMQ_TRY(plan_without(keys));
@@ -777,6 +788,8 @@ private:
         if (!options) return wanted_.wrong(wish.place, options.error());
         if (!is_new && !wish.has_amazon_rules)
             options = with_content_type(before, *std::move(options));
+        if (!is_new)
+            broker::drop_optional_rewind_auto(options->attributes, CMQ_TRY(client_.format()));
         CMQ_TRY(plan_secret(wish, before, *options));
         if (is_outdated(before, options->secret))
             return add_outdated(wish, before, *std::move(options), clears_tags);
@@ -868,7 +881,7 @@ private:
             require(step, needs_to_make(after), wish.topic);
         if (is_new) {
             plan_creation(step, wish, options);
-            return {};
+            return check_new_rewind(step, wish.place, options.attributes);
         }
         if (action == Action::keep && !is_unknown && hidden.empty()) return {};
         return plan_change(step, wish, options, clears_tags);

@@ -53,7 +53,7 @@ struct QueueCreate final : Command {
         arguments.about(
             "If the queue already exists with these attributes, nothing changes; if its attributes "
             "differ, the exit status is 7. By default, cmq rewind can restore a deleted message "
-            "for one hour after its deletion; see --rewind.");
+            "for up to three days after its deletion; see --rewind.");
         arguments.required("queue", queue,
                            "queue name: up to 80 letters, digits, '-' or '_'; may end in .fifo");
         attributes.describe(arguments);
@@ -67,8 +67,8 @@ struct QueueCreate final : Command {
                        "share consumers fairly between groups; cannot be changed later");
         arguments.output({Format::plain, Format::json}, keys_of(queue_record({}, std::string())));
         arguments.connects_to_namespace();
-        arguments.example("cmq queue create orders --visibility-timeout 2m --rewind 1h",
-                          "hide received messages for two minutes; allow rewinding by an hour");
+        arguments.example("cmq queue create orders --visibility-timeout 2m --rewind 7d",
+                          "hide received messages for two minutes; allow rewinding by a week");
         arguments.example(
             "cmq queue create jobs --retry-delay 1s..10m --max-receives 5 --dead-letter failed",
             "retry failed messages; after five attempts move them to \"failed\"");
@@ -223,7 +223,7 @@ struct QueueList final : Command {
     }
 };
 
-Record queue_record(const client::QueueDetails& queue) {
+Record queue_record(const client::QueueDetails& queue, Format format) {
     Record record{{
         {{"queue", "queue"}, queue.name},
         {{"id", "id"}, queue.id},
@@ -261,6 +261,7 @@ Record queue_record(const client::QueueDetails& queue) {
     add("dropped", "dropped", queue.drops ? Value{broker::total_of(*queue.drops)} : Value{});
     add("dropped_by_reason", "dropped because of", queue.drops ? or_none(*queue.drops) : Value{});
     show_pause(record, attributes.pause);
+    show_history(record, queue, attributes.rewind_auto, format);
     return record;
 }
 
@@ -270,7 +271,7 @@ const std::vector<std::pair<std::string, Words>> queue_headings{
      {"queue", "id", "fifo", "priorities", "fair", "created", "modified", "paused", "resumes_in"}},
     {"Messages:",
      {"ready", "in_flight", "delayed", "undecided", "deleted", "oldest", "dropped",
-      "dropped_by_reason"}},
+      "dropped_by_reason", "history_since", "history_bytes"}},
     {"Retries and dead letters:",
      {"max_receives", "max_age", "retry_delay", "dead_letter", "dead_letter_sources",
       "sqs_redrive"}},
@@ -300,7 +301,7 @@ struct QueueShow final : Command {
         arguments.about("On a terminal, what is unset or off is left out; -o wide shows it.");
         arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         arguments.output({Format::table, Format::plain, Format::json},
-                         keys_of(queue_record(client::QueueDetails{})));
+                         keys_of(queue_record(client::QueueDetails{}, Format::json)));
         arguments.connects_to_namespace();
         arguments.example("cmq queue show orders -o json",
                           "print one JSON object, with durations in seconds");
@@ -313,7 +314,7 @@ struct QueueShow final : Command {
         for (const auto shard : details.unlisted_shards)
             context.err << "cmq: warning: shard " << shard.value
                         << " did not say which of its queues send their dead letters here\n";
-        auto record = queue_record(details);
+        auto record = queue_record(details, form.format);
         if (form.format == Format::table)
             std::erase_if(record.fields, [](const auto& one) { return one.first.title.empty(); });
         if (form.format == Format::table && !form.is_wide) {

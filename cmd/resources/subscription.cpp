@@ -16,7 +16,7 @@ Record subscription_record(const std::string& topic, const std::string& subscrip
     return {{{{"topic", "TOPIC"}, topic}, {{"subscription", "SUBSCRIPTION"}, subscription}}};
 }
 
-Record subscription_record(const client::SubscriptionDetails& subscription) {
+Record details_record(const client::SubscriptionDetails& subscription, Format format) {
     const auto& counts = subscription.counts;
     const auto& delays = subscription.attributes.retry_delays;
     Record record{{
@@ -49,6 +49,9 @@ Record subscription_record(const client::SubscriptionDetails& subscription) {
     show_attributes(record, broker::subscription_table, subscription.attributes);
     show_pause(record, subscription.attributes.pause);
     record.fields.push_back({{"retry_delays", "retry delays, seconds"}, or_none(delays)});
+    record.fields.push_back(
+        {{"deleted", "deleted, can be rewound"}, subscription.queue.rewindable});
+    show_history(record, subscription.queue, subscription.attributes.rewind_auto, format);
     return record;
 }
 
@@ -87,7 +90,7 @@ struct SubscriptionShow final : SubscriptionCommand {
         describe_names(arguments);
         arguments.flag("--reveal", reveals, "include the signing secret");
         arguments.output({Format::table, Format::plain, Format::json},
-                         keys_of(subscription_record(client::SubscriptionDetails{})));
+                         keys_of(details_record(client::SubscriptionDetails{}, Format::json)));
         arguments.connects_to_namespace();
         arguments.example("cmq subscription show news audit",
                           "show its settings and how many messages are waiting");
@@ -108,7 +111,7 @@ struct SubscriptionShow final : SubscriptionCommand {
         if (reveals && details.secret == broker::redacted)
             return fail(Code::forbidden, "--reveal needs the right manage:" + topic);
         if (!reveals && !details.secret.empty()) details.secret = broker::redacted;
-        auto record = subscription_record(details);
+        auto record = details_record(details, form.format);
         if (!reveals && form.format == Format::json)
             std::erase_if(record.fields, [](const auto& one) { return one.first.key == "secret"; });
         print(context.out, record, form);

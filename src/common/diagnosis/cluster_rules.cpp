@@ -161,15 +161,15 @@ void check_shard(Report& report, const ShardSummary& shard) {
 std::string advice_on_space(const Report& report, const std::vector<const QueueFacts*>& queues,
                             std::uint64_t needed) {
     for (const auto* queue : queues)
-        if (queue->type == Type::queue && queue->rewind_bytes >= needed)
+        if (queue->type == Type::queue && !queue->rewind_auto && queue->rewind_bytes >= needed)
             return report.set(*queue, "--rewind 0s") + "   # gives up " +
                    rounded_size(queue->rewind_bytes) +
                    " of deleted messages; or make room on that disk";
     for (const auto* queue : queues)
-        if ((queue->type == Type::queue || queue->type == Type::subscription) &&
-            queue->bytes >= needed)
+        if (const auto waiting = queue->bytes - std::min(queue->bytes, queue->rewind_bytes);
+            (queue->type == Type::queue || queue->type == Type::subscription) && waiting >= needed)
             return "df -h   # there; make room on that disk, or consume the " +
-                   rounded_size(queue->bytes) + " of " + title_of(*queue);
+                   rounded_size(waiting) + " of " + title_of(*queue);
     return "df -h   # there; make room on that disk, or enlarge it";
 }
 

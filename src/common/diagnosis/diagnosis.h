@@ -83,6 +83,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"namespace-suspended", "suggestion"},
     {"quota-reached", "suggestion"},
     {"no-subscriber", "suggestion"},
+    {"rewind-short", "suggestion"},
     {"no-spare", "suggestion"},
     {"replicas-unset", "suggestion"},
     {"keys-too-wide", "suggestion"},

@@ -330,24 +330,35 @@ Refusals summed_refusals(const broker::ClusterView& cluster, Refusals broker::No
     return all;
 }
 
+std::string advice_on_history(const Report& report, const QueueFacts& queue) {
+    if (has_fallback_rewind(report, queue))
+        return report.set(queue, "--rewind auto") + "   # keeps them only while there is room";
+    return report.set(queue, "--rewind 0s") + "   # gives them up";
+}
+
 }  // namespace
+
+bool has_fallback_rewind(const Report& report, const QueueFacts& queue) {
+    return queue.rewind == broker::usual_rewind && !queue.rewind_auto &&
+           report.facts.cluster.format >= broker::format_22;
+}
 
 void check_rewind(Report& report, const std::vector<const QueueFacts*>& queues,
                   std::uint64_t least) {
     std::uint64_t stored = 0, rewindable = 0;
     for (const auto* queue : queues) {
         stored += queue->bytes;
-        rewindable += queue->rewind_bytes;
+        if (!queue->rewind_auto) rewindable += queue->rewind_bytes;
     }
     if (rewindable < std::max(least, stored / 10)) return;
     for (const auto* queue : queues)
-        if (queue->rewind_bytes > 0 &&
+        if (queue->rewind_bytes > 0 && !queue->rewind_auto &&
             (queue->type == Type::queue || queue->type == Type::subscription))
             report.add(*queue, {"rewind-holds-space",
                                 title_of(*queue) + " keeps about " +
                                     rounded_size(queue->rewind_bytes) + " of deleted messages",
                                 "they take up space for as long as a rewind can bring them back",
-                                report.set(*queue, "--rewind 0s") + "   # gives them up"});
+                                advice_on_history(report, *queue)});
 }
 
 void check_limits(Report& report) {

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/activity.h"
 #include "api/errors.h"
 #include "api/format_version.h"
 #include "api/limits.h"
@@ -219,10 +220,17 @@ Advice advice_on_drop(const Report& report, const QueueFacts& queue, const std::
                 " BODY   # they are lost, so send them again"};
 }
 
+/// Returns whether `queue` belongs to a `cmq subscribe` that prints, and reports its own gaps.
+bool is_watcher_backlog(const QueueFacts& queue) {
+    return queue.type == Type::subscription &&
+           broker::is_watcher_name(std::string_view(queue.name).substr(queue.name.rfind('.') + 1));
+}
+
 void check_losses(Report& report, const QueueFacts& queue) {
     for (const auto& drop : queue.drops) {
         // In a queue, only a job ends so, and its ticket has the failure.
         if (drop.reason == "final_answer" && queue.type == Type::queue) continue;
+        if (drop.reason == "backlog_limit" && is_watcher_backlog(queue)) continue;
         const auto [why, remedy] = advice_on_drop(report, queue, drop.reason);
         report.add(queue, {"messages-dropped",
                            title_of(queue) + " dropped " + counted(drop.messages, "message") +
@@ -426,6 +434,14 @@ void check_backlog(Report& report, const QueueFacts& backlog) {
                 "while it is full, its topic refuses what it would get", report.enlarge(backlog)});
 }
 
+void check_history(Report& report, const QueueFacts& queue) {
+    if (!has_fallback_rewind(report, queue)) return;
+    report.add(queue, {"rewind-short", title_of(queue) + " can be rewound by only an hour",
+                       "automatic history lasts for up to three days, and counts towards no quota",
+                       report.set(queue, "--rewind auto") +
+                           "   # a busy queue may then keep less than an hour"});
+}
+
 }  // namespace
 
 void check_queues(Report& report) {
@@ -441,6 +457,7 @@ void check_queues(Report& report) {
         if (!fails) check_progress(report, *queue);
         if (queue->type != Type::queue && queue->type != Type::subscription) continue;
         check_room(report, *queue);
+        check_history(report, *queue);
         if (queue->type == Type::subscription) check_backlog(report, *queue);
         if (!fails || queue->is_paused) check_consumers(report, *queue);
     }

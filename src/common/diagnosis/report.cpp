@@ -118,7 +118,10 @@ void Report::add(const QueueFacts& queue, Finding finding) {
     // A queue also answers for its outboxes and transactions.
     const bool has_owner = queue.type != Type::topic && queue.type != Type::schedule;
     const auto* owner = has_owner ? find(queue.space, Type::queue, queue.name) : nullptr;
-    const auto kind = finding.kind == "messages-expire" ? "messages-dropped" : finding.kind;
+    // The kinds that --accept takes are part of the format, so newer ones go with a related kind.
+    auto kind = finding.kind;
+    if (kind == "messages-expire") kind = "messages-dropped";
+    if (kind == "rewind-short") kind = "rewind-holds-space";
     if (owner && std::ranges::count(split(owner->accepted, ','), kind) > 0) return;
     finding.namespace_name = namespace_name(queue.space);
     if (may_see(queue)) add(about(type_name(queue), queue.name, std::move(finding)));

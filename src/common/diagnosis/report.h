@@ -75,8 +75,11 @@ void check_backups(Report& report);
 void check_cluster(Report& report);
 void check_queues(Report& report);
 void check_limits(Report& report);
+/// Returns whether `queue` has the period that `cmq` gives below format 22, and could have `auto`.
+bool has_fallback_rewind(const Report& report, const QueueFacts& queue);
 /// Reports a problem if deleted messages that are kept for replay (rewind) take at least `least`
-/// bytes, and at least a tenth of the space that `queues` use.
+/// bytes, and at least a tenth of the space that `queues` use. Automatic history does not count,
+/// because it counts towards no quota, and the broker gives it up for space.
 void check_rewind(Report& report, const std::vector<const QueueFacts*>& queues,
                   std::uint64_t least);
 

@@ -37,6 +37,12 @@ std::string text_of(std::int64_t number, broker::Unit unit) {
     return std::to_string(number);
 }
 
+/// Returns the attribute of `row` as its option takes it.
+std::string option_text(const auto& row, const auto& values) {
+    if (row.option == "--rewind" && values.rewind_auto) return "auto";
+    return text_of(values.*row.value, row.unit);
+}
+
 Bounds or_zero(const Bounds& bounds) { return {0, bounds.most, bounds.text + ", or 0 for none"}; }
 
 /// An option that takes a duration, or `forever`.
@@ -139,8 +145,8 @@ Result<std::string> without_comments(std::string headers) {
 /// A value outside its range means that there is none.
 void add_numbers(Pairs& settings, const auto& table, const auto& values) {
     for (const auto& row : table.numbers)
-        if (const auto number = values.*row.value; !row.option.empty() && row.range.holds(number))
-            settings.emplace_back(key_of(row.option), text_of(number, row.unit));
+        if (!row.option.empty() && row.range.holds(values.*row.value))
+            settings.emplace_back(key_of(row.option), option_text(row, values));
 }
 
 void add_texts_and_booleans(Pairs& settings, const auto& table, const auto& values) {
@@ -156,12 +162,19 @@ void add_texts_and_booleans(Pairs& settings, const auto& table, const auto& valu
 void show_table_defaults(Arguments& arguments, const auto& table, const auto& values) {
     Pairs defaults;
     for (const auto& row : table.numbers)
-        if (const auto number = values.*row.value; row.range.holds(number))
-            defaults.emplace_back(row.option, text_of(number, row.unit));
+        if (row.range.holds(values.*row.value))
+            defaults.emplace_back(row.option, option_text(row, values));
     for (const auto& row : table.booleans)
         defaults.emplace_back(row.option, values.*row.value ? "on" : "off");
     arguments.show_defaults(defaults);
     arguments.show_defaults({{"--rate", "no limit"}, {"--max-in-flight", "no limit"}});
+}
+
+/// Unless --rewind was given, asks for automatic history, or for `period` below format 22.
+void default_to_auto(auto& changes, std::int64_t period) {
+    if (changes.rewind || changes.rewind_auto.has_value()) return;
+    changes.rewind = period;
+    changes.rewind_auto = true;
 }
 
 Result<std::int64_t> parse_quota(const std::string& text, bool is_size) {
@@ -175,11 +188,27 @@ Result<std::int64_t> parse_quota(const std::string& text, bool is_size) {
 
 }  // namespace
 
+void NumberOption::describe_rewind(Arguments& arguments, const std::string& help) {
+    auto bounds = seconds_within(broker::rewind);
+    bounds.text += ", or auto";
+    auto& option = arguments.option("--rewind", duration_, help, std::move(bounds));
+    option.assign = [this, period = option.assign](const std::string& text) -> Status {
+        is_auto_ = text == "auto";
+        duration_.reset();
+        if (text == "auto") return {};
+        if (const auto duration = config::parse_duration(text); !duration)
+            return fail(Code::invalid,
+                        duration.error().message + "; to let the broker decide, write auto");
+        return period(text);
+    };
+}
+
 void NumberOption::describe(Arguments& arguments, std::string_view name, std::string_view help,
                             broker::Unit unit, const broker::Range& range) {
     const std::string option(name), text(help);
     switch (unit) {
         case broker::Unit::seconds:
+            if (name == "--rewind") return describe_rewind(arguments, text);
             if (range.most == broker::forever)
                 return describe_retention(arguments, option, duration_, text);
             arguments.option(option, duration_, text, seconds_within(range));
@@ -238,6 +267,20 @@ void show_pause(Record& record, std::int64_t left) {
     record.fields.push_back({{"paused", "paused"}, left > 0});
     record.fields.push_back(
         {{"resumes_in", "resumes in"}, ends ? Value{std::chrono::seconds{left}} : Value{}});
+}
+
+void show_history(Record& record, const broker::QueueView& queue, bool is_auto, Format format) {
+    const bool is_table = format == Format::table;
+    for (auto& [column, value] : record.fields)
+        if (is_table && is_auto && column.key == "rewind")
+            value = "auto (up to " + to_text(value) + ')';
+    if (!is_table) record.fields.push_back({{"rewind_auto", ""}, is_auto});
+    record.fields.push_back(
+        {{"history_since", "history complete since"}, or_none(queue.history_since)});
+    Value size;
+    if (const auto bytes = queue.history_bytes)
+        size = is_table ? Value{rounded_size(*bytes)} : Value{*bytes};
+    record.fields.push_back({{"history_bytes", "history size"}, std::move(size)});
 }
 
 Table with_pauses(Table table) {
@@ -340,9 +383,9 @@ void show_queue_defaults(Arguments& arguments) {
 }
 
 void show_subscription_defaults(Arguments& arguments) {
-    show_table_defaults(arguments, broker::subscription_table,
-                        broker::SubscriptionAttributes{.retention = broker::new_retention,
-                                                       .rewind = broker::usual_rewind});
+    show_table_defaults(
+        arguments, broker::subscription_table,
+        broker::SubscriptionAttributes{.retention = broker::new_retention, .rewind_auto = true});
     arguments.show_defaults({{"--max-messages", std::string(none)},
                              {"--max-size", std::string(none)},
                              {"--retry", "decay"},
@@ -494,7 +537,10 @@ client::SubscriptionDetails changed(client::SubscriptionDetails details,
     };
     set(details.to, options.to);
     if (options.removes_target) details.to.clear();
-    if (!details.to.empty()) details.attributes.rewind = 0;
+    if (!details.to.empty()) {
+        details.attributes.rewind = 0;
+        details.attributes.rewind_auto = false;
+    }
     set(details.tags, options.tags);
     set(details.bindings, options.bindings);
     set(details.retry, options.retry);
@@ -531,7 +577,7 @@ Status check_transactions(const broker::Attributes& queue,
 
 broker::AttributeChanges with_queue_defaults(broker::AttributeChanges given) {
     if (!given.retention) given.retention = broker::new_retention;
-    if (!given.rewind) given.rewind = new_rewind(*given.retention);
+    default_to_auto(given, new_rewind(*given.retention));
     return with_topic_defaults(std::move(given));
 }
 
@@ -545,7 +591,7 @@ client::SubscribeOptions with_subscription_defaults(client::SubscribeOptions giv
     if (!attributes.retention) attributes.retention = broker::new_retention;
     if (!attributes.max_messages) attributes.max_messages = broker::no_backlog_limit;
     if (!attributes.max_bytes) attributes.max_bytes = broker::no_backlog_limit;
-    if (!attributes.rewind && given.to.empty()) attributes.rewind = broker::usual_rewind;
+    if (given.to.empty()) default_to_auto(attributes, broker::usual_rewind);
     client::SubscriptionDetails absent;
     absent.content = "json";
     return with_content_type(absent, std::move(given));
@@ -557,6 +603,7 @@ std::int64_t new_rewind(std::int64_t retention) {
 
 broker::AttributeChanges fitted(broker::AttributeChanges changes,
                                 const broker::Attributes& present) {
+    if (changes.rewind_auto.value_or(present.rewind_auto)) return changes;  // The broker fits it.
     if (changes.retention && !changes.rewind && present.rewind > *changes.retention)
         changes.rewind = changes.retention;
     return changes;
@@ -655,7 +702,9 @@ Result<client::SubscribeOptions> checked(const SubscribeOptions& options,
     client::SubscribeOptions all = options;
     if (keeps_url) all.to = present;
     all.attributes = options.rows.changes();
-    if (all.attributes.rewind > 0 && !options.to.empty())
+    const bool keeps_history =
+        all.attributes.rewind > 0 || all.attributes.rewind_auto.value_or(false);
+    if (keeps_history && !options.to.empty())
         return fail(Code::invalid,
                     "--rewind is for a subscription that is read with cmq receive: leave out --to");
     if (options.secret_file) all.secret = CMQ_TRY(config::read_secret(*options.secret_file));

@@ -26,8 +26,11 @@ public:
     /// A limit of the backlog also takes `none`.
     void describe(Arguments& arguments, const broker::SubscriptionNumber& row);
     std::optional<std::int64_t> number() const;
+    /// Returns whether --rewind is `auto`; nothing if it was not given, and for any other option.
+    std::optional<bool> is_auto() const { return is_auto_; }
 
 private:
+    void describe_rewind(Arguments& arguments, const std::string& help);
     void describe(Arguments& arguments, std::string_view name, std::string_view help,
                   broker::Unit unit, const broker::Range& range);
 
@@ -35,6 +38,7 @@ private:
     std::optional<Size> size_;
     std::optional<Frequency> rate_;
     std::optional<std::int64_t> count_;
+    std::optional<bool> is_auto_;
 };
 
 /// One boolean attribute as an option that is `on` or `off`.
@@ -96,6 +100,8 @@ public:
             all.*row.change = (given++)->value();
         for (auto given = booleans_.begin(); const auto& row : table.booleans)
             all.*row.change = (given++)->value();
+        for (const auto& given : numbers_)
+            if (given.is_auto().has_value()) all.rewind_auto = given.is_auto();
         return all;
     }
 
@@ -130,6 +136,9 @@ void show_attributes(Record& record, const auto& table, const auto& values,
 
 /// Adds whether deliveries are paused, and for how long. `left` is an Attributes::pause.
 void show_pause(Record& record, std::int64_t left);
+/// Adds how far back `queue` can be rewound. For a table, it also rewords the field `rewind`, which
+/// programs get as a number of seconds.
+void show_history(Record& record, const broker::QueueView& queue, bool is_auto, Format format);
 /// The last column of `table` tells programs what is paused. If anything is, adds one for people.
 Table with_pauses(Table table);
 
@@ -213,9 +222,9 @@ broker::AttributeChanges with_topic_defaults(broker::AttributeChanges given);
 /// For a durable subscription.
 client::SubscribeOptions with_subscription_defaults(client::SubscribeOptions given);
 
-/// The default --rewind of a new queue, in seconds.
+/// Returns the period, in seconds, that a new queue gets in place of `auto` below format 22.
 std::int64_t new_rewind(std::int64_t retention);
-/// A shorter retention shortens the rewind time, unless that is given, too.
+/// A shorter retention shortens a named rewind period, unless --rewind is given, too.
 broker::AttributeChanges fitted(broker::AttributeChanges changes,
                                 const broker::Attributes& present);
 

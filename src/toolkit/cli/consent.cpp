@@ -1,5 +1,6 @@
 #include "cli/consent.h"
 
+#include <optional>
 #include <string>
 
 #include "api/errors.h"
@@ -9,31 +10,34 @@ namespace cmq::cmd {
 namespace {
 
 /// Turns the broker's refusal of a change that drops messages into its loss.
-Result<std::string> loss_in(const Status& changed) {
+Result<std::string> loss_in(const Status& changed, std::optional<bool> rewind_auto) {
     if (changed) return std::string();
-    if (api::is(changed.error(), broker::Reason::would_drop)) return changed.error().message;
-    return tl::unexpected(changed.error());
+    if (!api::is(changed.error(), broker::Reason::would_drop))
+        return tl::unexpected(changed.error());
+    const auto& loss = changed.error().message;
+    if (!rewind_auto.value_or(false)) return loss;
+    return loss + "; rewindable messages count because --rewind auto does not promise to keep them";
 }
 
 }  // namespace
 
-std::string as_done(const std::string& loss) {
+std::string as_done(const std::string& loss, std::string_view verb) {
     constexpr std::string_view tense = "would drop";
     auto text = loss.substr(0, loss.rfind(" ("));  // without the number of the error
-    if (const auto at = text.find(tense); at != text.npos)
-        text.replace(at, tense.size(), "dropped");
+    if (const auto at = text.find(tense); at != text.npos) text.replace(at, tense.size(), verb);
     return text;
 }
 
 Result<std::string> try_change(client::Client& client, const std::string& queue,
                                const broker::AttributeChanges& changes, broker::LossCheck check) {
-    return loss_in(client.set_queue(queue, changes, check));
+    return loss_in(client.set_queue(queue, changes, check), changes.rewind_auto);
 }
 
 Result<std::string> try_change(client::Client& client, const std::string& topic,
                                const std::string& name, const client::SubscribeOptions& options,
                                broker::LossCheck check) {
-    return loss_in(client.topics().set_subscription(topic, name, options, check));
+    return loss_in(client.topics().set_subscription(topic, name, options, check),
+                   options.attributes.rewind_auto);
 }
 
 void Consent::describe(Arguments& arguments, const std::string& help_of_yes) {

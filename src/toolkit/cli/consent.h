@@ -6,6 +6,7 @@
 
 #include <ostream>
 #include <string>
+#include <string_view>
 
 #include "api/attribute_values.h"
 #include "base/result.h"
@@ -26,15 +27,27 @@ Result<std::string> try_change(client::Client& client, const std::string& topic,
 /// Returns whether a change may shorten how long deleted messages are kept. A subscription with a
 /// target keeps none.
 inline bool sets_period(const std::string& /*queue*/, const broker::AttributeChanges& changes) {
-    return changes.rewind || changes.retention;
+    return changes.rewind || changes.rewind_auto.has_value() || changes.retention;
 }
 inline bool sets_period(const std::string& /*topic*/, const std::string& /*name*/,
                         const client::SubscribeOptions& options) {
-    return options.attributes.rewind || options.attributes.retention || !options.to.empty();
+    const auto& changes = options.attributes;
+    return changes.rewind || changes.rewind_auto.has_value() || changes.retention ||
+           !options.to.empty();
 }
 
-/// Returns `loss` in the past tense, for a change that has been made.
-std::string as_done(const std::string& loss);
+/// Returns whether a change asks for automatic history. The broker then counts all rewindable
+/// messages as lost, although they may well stay.
+inline bool sets_auto(const std::string& /*queue*/, const broker::AttributeChanges& changes) {
+    return changes.rewind_auto.value_or(false);
+}
+inline bool sets_auto(const std::string& /*topic*/, const std::string& /*name*/,
+                      const client::SubscribeOptions& options) {
+    return options.attributes.rewind_auto.value_or(false);
+}
+
+/// Returns `loss` for a change that has been made, with `verb` in place of "would drop".
+std::string as_done(const std::string& loss, std::string_view verb);
 
 /// Makes a change for which lost history is no obstacle, and says on `err` how much went. `check`
 /// and `change` are as for try_change, and so is the result.
@@ -46,7 +59,8 @@ Result<std::string> try_change_of_period(client::Client& client, std::ostream& e
             ? try_change(client, change..., broker::LossCheck::dry_run_with_history)
             : std::string();
     auto loss = CMQ_TRY(try_change(client, change..., check));
-    if (loss.empty() && preview && !preview->empty()) err << "cmq: " << as_done(*preview) << '\n';
+    if (loss.empty() && preview && !preview->empty())
+        err << "cmq: " << as_done(*preview, sets_auto(change...) ? "may drop" : "dropped") << '\n';
     return loss;
 }
 

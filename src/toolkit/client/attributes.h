@@ -30,6 +30,20 @@ inline void add_check(auth::Parameters& parameters, broker::LossCheck check) {
     if (counts_history(check)) add_choice(parameters, "withHistory", true);
 }
 
+/// As Client::require_format.
+Status check_format(Session& session, broker::FormatVersion needed, std::string_view what);
+
+/// Returns whether `changes` insist on automatic history. If they also name a period, a broker
+/// below format 22 uses that period instead.
+bool needs_auto_rewind(const auto& changes) {
+    return changes.rewind_auto.value_or(false) && !changes.rewind;
+}
+
+Status check_auto_rewind(Session& session, const auto& changes) {
+    if (!needs_auto_rewind(changes)) return {};
+    return check_format(session, broker::format_22, "--rewind auto");
+}
+
 // The calls behind Client::create_queue, Topics::create and Topics::subscribe, for a pipeline.
 Call creating_queue(std::string_view queue, const broker::AttributeChanges& with);
 Call creating_topic(std::string_view topic, bool by_routing_key,

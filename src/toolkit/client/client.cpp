@@ -92,12 +92,14 @@ Call creating_queue(std::string_view queue, const broker::AttributeChanges& with
 
 Result<std::string> Client::create_queue(std::string_view queue,
                                          const broker::AttributeChanges& with) {
+    CMQ_TRY(check_auto_rewind(*session_, with));
     const auto call = creating_queue(queue, with);
     return decode_queue_id(CMQ_TRY(session_->call(call.action, call.parameters)));
 }
 
 Status Client::set_queue(std::string_view queue, const broker::AttributeChanges& changes,
                          broker::LossCheck check) {
+    CMQ_TRY(check_auto_rewind(*session_, changes));
     auto others = changes;
     const bool unbinds = changes.dead_letters == "";  // the API treats an empty value as absent
     if (unbinds) others.dead_letters.reset();
@@ -448,7 +450,11 @@ Status Client::unwatch(std::string_view queue, const std::string& cursor) {
 Result<broker::FormatVersion> Client::format() { return session_->format(); }
 
 Status Client::require_format(broker::FormatVersion needed, std::string_view what) {
-    const auto in_force = CMQ_TRY(format());
+    return check_format(*session_, needed, what);
+}
+
+Status check_format(Session& session, broker::FormatVersion needed, std::string_view what) {
+    const auto in_force = CMQ_TRY(session.format());
     if (in_force >= needed) return {};
     return fail(Code::exists, std::string(what) + " needs format " + std::to_string(needed.value) +
                                   ", but the broker has format " + std::to_string(in_force.value) +

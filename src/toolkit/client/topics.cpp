@@ -116,12 +116,14 @@ Call subscribing(std::string_view topic, std::string_view name, const SubscribeO
 
 Status Topics::subscribe(std::string_view topic, std::string_view name,
                          const SubscribeOptions& options) {
+    CMQ_TRY(check_auto_rewind(session_, options.attributes));
     const auto call = subscribing(topic, name, options);
     return decode_done(CMQ_TRY(session_.call(call.action, call.parameters)));
 }
 
 Status Topics::set_subscription(std::string_view topic, std::string_view name,
                                 const SubscribeOptions& options, broker::LossCheck check) {
+    CMQ_TRY(check_auto_rewind(session_, options.attributes));
     if (check != broker::LossCheck::none) CMQ_TRY(session_.format());  // as in Client::set_queue
     auto parameters = of_subscription(topic, name, options);
     if (!options.to.empty() || options.removes_target) add_target(parameters, options.to);

@@ -369,6 +369,16 @@ inline std::vector<Case> about_limits() {
          [](Site& s) { s.tenant().quotas.stored_bytes = mebibyte; }},
         {"rewind-holds-space", near_quota, use_up_quota, "cmq queue set q --rewind 0s",
          [](Site& s) { s.queue().rewind_bytes = 0; }},
+        {"rewind-holds-space", near_quota,
+         [](Site& s) {
+             s.tenant().usage.stored_bytes = 1'000;
+             s.cluster.format = broker::format_22;
+             s.queue().rewind = 3'600;
+         },
+         "cmq queue set q --rewind auto", [](Site& s) { s.queue().rewind_auto = true; }},
+        {"rewind-short", [](Site& s) { s.queue().rewind = 3'600; },
+         [](Site& s) { s.cluster.format = broker::format_22; }, "cmq queue set q --rewind auto",
+         [](Site& s) { s.queue().rewind_auto = true; }},
         {"quota-reached",
          [](Site& s) {
              s.tenant().quotas.queues = 2;

@@ -23,7 +23,7 @@ bool keeps_work(const std::string& remedy) {
         "cmq cluster (status|outboxes|join|transfer|replace|remove |set --replicas).*|"
         "cmq receive \\S+ --drain -- PROGRAM|"
         "cmq (queue|subscription) set \\S+ --(retention forever|rewind 0s|delay 0s|to URL|"
-        "max-messages none --max-size none|"
+        "rewind auto|max-messages none --max-size none|"
         "max-messages 200|max-message-size 1MiB|dead-letter=\\S+ --max-receives 10)");
     const auto commands = remedy.substr(0, remedy.find("   #"));
     const std::regex separator(" && ");

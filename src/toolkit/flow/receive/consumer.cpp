@@ -84,8 +84,14 @@ Status Consumer::print(const Environment& environment, OutputMonitor& output,
                                    ? options_.end.count > 1
                                    : options_.reader == ReaderWait::Mode::always;
     parts.rules.is_paced = output.is_pipe() && awaits_reader;
+    receiving::Printer::Options printing{options_.coding, options_.reader};
+    if (options_.missed != nullptr)
+        printing.before_print = [this, &environment](const client::Message& message) {
+            const auto count = options_.missed->before(message, clients_.front());
+            if (count > 0) environment.progress.say(receiving::gap_warning(count));
+        };
     receiving::Printer handler(*shell_, environment, parts.rules, output, std::move(printer),
-                               {options_.coding, options_.reader});
+                               std::move(printing));
     parts.handlers = {&handler};
     parts.is_reader_gone = [&output] { return output.is_reader_gone(); };
     return shell_->run(environment, parts);

@@ -18,6 +18,7 @@
 #include "flow/jobs/job.h"
 #include "flow/output_monitor.h"
 #include "flow/process/child.h"
+#include "flow/receive/missed_messages.h"
 #include "flow/receive/shell.h"
 
 namespace cmq::cmd {
@@ -42,6 +43,8 @@ public:
         ReaderWait::Mode reader = ReaderWait::Mode::always;  // for printed messages
         OutputMonitor* job_output = nullptr;  // the pipe whose reader jobs await; null: none
         decltype(receiving::Shell::Parts::after_step) after_step{};
+        /// If set, printing warns of dropped messages. It must outlive the consumer.
+        receiving::MissedMessages* missed = nullptr;
     };
 
     /// Connects to the broker, and fetches the queue's settings if the options need them. Fails

@@ -47,6 +47,7 @@ Printer::Printer(Shell& shell, const Environment& environment, const Rules& rule
       output_(output),
       printer_(std::move(printer)),
       coding_(options.coding),
+      before_print_(std::move(options.before_print)),
       reader_(output, environment.scheduler, progress_, "message", options.reader, deadline_) {
     if (rules.keeps) reader_.explain("a message is kept hidden until it was read");
 }
@@ -74,6 +75,8 @@ Answered::Answer Printer::start(Start task) {
     const auto& [keys, messages] = answer.task;
     const auto before = unread_.size();
     output_.while_write_waits([this] { return reader_.keeps_writing(); });
+    if (before_print_)
+        for (const auto& message : messages) before_print_(*message);
     errno = 0;  // Streams do not keep the reason of a failure.
     for (std::size_t at = 0; at < keys.size(); ++at) {
         const auto printed = print(*messages[at]);

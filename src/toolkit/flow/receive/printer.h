@@ -22,6 +22,7 @@ public:
     struct Options {
         Coding coding = Coding::none;
         ReaderWait::Mode reader = ReaderWait::Mode::always;
+        std::function<void(const client::Message&)> before_print{};  // optional
     };
 
     /// `output` monitors the stream that `printer` writes to. The references must outlive this.
@@ -49,6 +50,7 @@ private:
     const bool is_pipe_ = output_.is_pipe();
     MessagePrinter printer_;
     const Coding coding_;
+    const std::function<void(const client::Message&)> before_print_;
     TimeLimit deadline_{rules_.deadline};
     ReaderWait reader_;
     ReaderIs reported_ = ReaderIs::reading;
