@@ -86,12 +86,11 @@ def fill_disk(cmq, broker, source):
 
 def exceed_budget(cmq, broker, source):
     put = ["publish", "t"] if "." in source else ["send", "q"]
-    since = cmq.json("queue", "show", source)["history_since"]
     for _ in range(3):
         cmq("clock", "advance", "2s")
         cmq(*put, "--lines", stdin=("x" * (MIB // 2) + "\n") * 10)
         cmq("receive", source, "--count", 10, "-o", "template={id}")
-    wait_until("a trim", lambda: cmq.json("queue", "show", source)["history_since"] > since)
+    wait_until("a trim", lambda: cmq.json("queue", "show", source)["deleted"] < 30)
 
 
 @pytest.mark.parametrize("source, lose", [("t.s", fill_disk), ("q", exceed_budget)])
@@ -124,7 +123,7 @@ def interrupting(cmq, broker, interrupt):
 
     relay = cmq.enter_context(socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay))
     relay.daemon_threads = True
-    threading.Thread(target=relay.serve_forever, daemon=True).start()
+    threading.Thread(target=relay.serve_forever, args=[0.01], daemon=True).start()
     cmq.callback(relay.shutdown)
     return {"CMQ_ENDPOINT": f"http://127.0.0.1:{relay.server_address[1]}"}
 

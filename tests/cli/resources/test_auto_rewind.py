@@ -51,7 +51,7 @@ def shop(file_broker):
 def test_seed_files_and_the_option_queue(cmq):
     (cmq.home / "seed.yaml").write_text(file_with())
     broker = Broker(cmq, "--seed", "seed.yaml", "--queue", "first").use()
-    cmq("serve", "--dev", "--data", broker.data, "--queue", "second", "--print-env")
+    cmq("serve", "--dev", "--data", broker.data, "--queue", "second", "--background", "--if-not-running")
     assert both(cmq) == rewind_of(cmq, "first") == rewind_of(cmq, "second") == AUTO
 
 
