@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/queue/stripes.h"
 #include "broker/repair/audit.h"
 #include "broker/repair/mend.h"
 #include "broker/rows/row_map.h"
