@@ -357,7 +357,7 @@ private:
         const auto policy = present ? present->transactions : std::nullopt;
         if (resets_ && !is_new) *given = queue_defaults(queue, *given, before, policy).changes;
         *given = with_sizes_for(before, fitted(*given, before));
-        if (!is_new) broker::drop_optional_rewind_auto(*given, CMQ_TRY(client_.format()));
+        if (!is_new) *given = CMQ_TRY(for_format(*given));
         const auto shown = settings_of(before, policy);
         before.fifo = queue.fifo.value_or(before.fifo);
         if (queue.priorities.value_or(false)) given->priorities = before.priorities = true;
@@ -435,6 +435,14 @@ private:
         err_ << "cmq: warning: cannot tell in advance whether the change of "
              << in_quotes(step.name) << " drops messages: " << printable(error.message) << '\n';
         return {};
+    }
+
+    /// Returns `changes` as the broker will take them, so that a plan shows the real outcome.
+    template <class Changes>
+    Result<Changes> for_format(Changes changes) const {
+        const auto format = CMQ_TRY(client_.format());
+        broker::drop_optional_rewind_auto(changes, format);
+        return changes;
     }
 
     /// Refuses `rewind: auto` for a new object below format 22. For a change, the dry run does.
@@ -788,8 +796,7 @@ private:
         if (!options) return wanted_.wrong(wish.place, options.error());
         if (!is_new && !wish.has_amazon_rules)
             options = with_content_type(before, *std::move(options));
-        if (!is_new)
-            broker::drop_optional_rewind_auto(options->attributes, CMQ_TRY(client_.format()));
+        if (!is_new) options->attributes = CMQ_TRY(for_format(options->attributes));
         CMQ_TRY(plan_secret(wish, before, *options));
         if (is_outdated(before, options->secret))
             return add_outdated(wish, before, *std::move(options), clears_tags);
