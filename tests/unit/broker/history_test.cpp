@@ -558,6 +558,19 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.drain().size() == kept);
     }
 
+    TEST_CASE("automatic history: a queue that never recorded its gaps reports a trim") {
+        WithHistory broker({}, successor_format);
+        REQUIRE(broker.set({.rewind = 345'600}));
+        REQUIRE(broker.apply(RaiseFormat{format_22, {}}));
+        REQUIRE(broker.set({.rewind_auto = true}));
+        broker.pass(1s);
+        broker.fill(1);
+        broker.drain();
+        REQUIRE(broker.apply(broker.state->plan_trim(0, broker.now)));
+        CHECK(broker.preview(broker.now).complete_since > broker.now);
+        CHECK(has_gap(broker.peek_rewind(broker.now)));
+    }
+
     TEST_CASE("automatic history: a tenant with many queues does not evict another's") {
         WithAutoHistory broker;
         broker.churn("q", 10);

@@ -270,6 +270,8 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     const bool keeps_more = attributes->rewind > queue.attributes.rewind;
     const bool notes_history = keeps_more && core.format >= outcome_format;
     if (notes_history) queue.complete_since = history_after_raise(core.store, queue, context.now);
+    // Previews report trims only if the queue knows since when its history is complete.
+    if (attributes->rewind_auto && !queue.complete_since) queue.complete_since = queue.modified;
     const bool converts =
         attributes->rewind_auto && !queue.attributes.rewind_auto && queue.tally.done > 0;
     if (converts) add_all_history(core.store, queue);

@@ -837,9 +837,9 @@ Outcome on(Core& core, Namespace space, Stamp now, const PeekRewind& question) {
         core.store.time.born_by(now, std::chrono::seconds{queue.attributes.rewind});
     auto since = complete_history_since(queue, earliest);
     const auto peeked = [&](Stamp to, std::uint64_t from, std::uint64_t first_wanted) {
-        if (start_of(queue.lost_until) > std::max(to, earliest))
+        if (since && start_of(queue.lost_until) > std::max(to, earliest))
             if (const auto gap = lapsed_sends_until(core.store, queue, first_wanted); gap > to)
-                since = std::max(since.value_or(gap), gap);
+                since = std::max(*since, gap);
         return RewindPeeked{to, count_in(core.store, queue, from, queue.next).done, since};
     };
     if (question.to == decltype(question.to){PeekRewind::oldest})
