@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/attributes.h"
 #include "broker/queue/stripes.h"
 #include "broker/repair/audit.h"
 #include "broker/repair/mend.h"
