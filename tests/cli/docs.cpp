@@ -99,7 +99,7 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("help shows defaults where omitting an option means the default") {
-        for (const auto* value : {" 30s)", " forever)", " 1h)", " 1MiB)", " off)"})
+        for (const auto* value : {" 30s)", " forever)", " auto)", " 1MiB)", " off)"})
             CHECK(help_of("queue create").find(value) != std::string::npos);
         for (const auto* value : {" forever)", " none)"})
             CHECK(help_of("subscribe").find(value) != std::string::npos);
