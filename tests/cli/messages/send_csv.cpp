@@ -158,7 +158,7 @@ TEST_SUITE("cli") {
             const auto refused = queue.work(name);
             INFO(name, ": ", refused.err);
             CHECK(refused.status == 2);
-            CHECK(has(refused.err, "{1}, {2}"));
+            CHECK(has(refused.err, "{1} to {9999}"));
         }
         CHECK(good(queue.broker.cmq({"receive", "q", "-o", "template={receives}"})).out == "1\n");
         for (const std::string other : {"${HOME}/x", "/a/ {print}", "{ print }", "%{http_code}"}) {
