@@ -191,14 +191,19 @@ void check_seeded_upgrade(const std::string& old_program) {
         const auto* file = "topics: {news: {subscriptions: {hook: {final_4xx: on}}}}";
         return int{nodes.cmq({"apply", "-", "--diff", "--refuse-loss"}, file).status};
     };
+    const auto status_of_naming_auto = [&nodes] {
+        return int{nodes.cmq({"queue", "create", "automatic", "--rewind", "auto"}).status};
+    };
     for (chaos::Number node = 0; node < 2; ++node)
         restart_seeded(nodes, node, cmq_binary(), seeded);
-    CHECK(status_of_giving_up() == 11);  // All replicas must judge a change alike.
+    CHECK(status_of_giving_up() == 7);
+    CHECK(status_of_naming_auto() == 7);  // All replicas must judge a change alike.
     REQUIRE(in_force(nodes) == older);
 
     restart_seeded(nodes, 2, cmq_binary(), seeded);
     await("the newest format is in force", [&] { return in_force(nodes) == newest; });
     CHECK(status_of_giving_up() == 7);
+    CHECK(status_of_naming_auto() == 0);
     CHECK(subscription_of(nodes, "seeded").attributes.retention == broker::forever);
     CHECK(subscription_of(nodes, "old").attributes.max_messages == broker::no_backlog_limit);
     CHECK(subscription_of(nodes, "old").waiting == 3);
