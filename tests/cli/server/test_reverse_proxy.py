@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import socket
+from contextlib import closing
 from urllib.parse import parse_qs
 
 import pytest
@@ -16,7 +17,7 @@ from process import ROOT, Command
 from waiting import TIMEOUT, wait_until
 
 PATH = "/v2/index.php"
-UNAUTHENTICATED, BAD_SIGNATURE, MISDIRECTED = 6, 10030, 421
+UNAUTHENTICATED, BAD_SIGNATURE, MISDIRECTED, BAD_GATEWAY = 6, 10030, 421, 502
 
 
 def start_nginx(cmq: Command, upstreams: dict[str, str]) -> str:
@@ -25,8 +26,8 @@ def start_nginx(cmq: Command, upstreams: dict[str, str]) -> str:
     return start_with_locations(cmq, locations)
 
 
-def start_with_locations(cmq: Command, locations: str) -> str:
-    """Returns the address of an nginx with these blocks. It logs each form to `forms.log`."""
+def start_with_locations(cmq: Command, locations: str, settings: str = "") -> str:
+    """Returns the address of an nginx with these blocks, and `settings` in `http`. It logs each form to `forms.log`."""
     program = shutil.which("nginx", path=f"{ROOT}/build/nginx:{os.environ['PATH']}:/usr/sbin")
     need(program, "the nginx of make deps")
     with socket.socket() as reserved:  # nginx cannot choose a free port, but can share one that does not listen.
@@ -37,7 +38,7 @@ def start_with_locations(cmq: Command, locations: str) -> str:
         (cmq.home / "nginx.conf").write_text(f"""
             daemon off; master_process off; pid nginx.pid; events {{}}
             http {{ {folders} log_format forms '$status $http_x_cmq_signed_for $request_body';
-                    access_log forms.log forms; server {{ listen {address}; {locations} }} }}""")
+                    access_log forms.log forms; {settings} server {{ listen {address}; {locations} }} }}""")
         cmq.spawn(program, "-p", cmq.home, "-c", "nginx.conf", "-e", "stderr")
         wait_until("nginx to listen", (cmq.home / "nginx.pid").exists)
     return address
@@ -94,7 +95,7 @@ def test_a_signature_is_valid_only_at_its_cluster(cmq: Command) -> None:
 def production(cmq: Command) -> Broker:
     """A broker that checks the signatures of SQS, as a development broker does not."""
     need_modules("boto3")
-    cmq("init", "broker")
+    cmq("init", "broker", "--name", "broker.internal")
     (cmq.home / "broker/keys.yaml").write_text("keys:\n  - {id: AKIDown, secret_key: secret}\n")
     (cmq.home / "broker/cmq.yaml").write_text("http_port: 0\nhttps_port: 0\nkeys: keys.yaml\n"
                                               "tls: {certificate: identity/certificate.pem, key: identity/key.pem}\n")
@@ -109,9 +110,40 @@ def sqs_at(address: str):
         "sqs", endpoint_url=f"http://{address}", config=Config(proxies={}, retries={"max_attempts": 0}))
 
 
+def start_with_recipe(cmq: Command, broker: Broker, page: str, ca_of: str = "broker",
+                      name: str = "broker.internal") -> str:
+    """Returns the address of an nginx with the block of `page`. It trusts the CA in the directory `ca_of`, expects
+    `name` in the broker's certificate, and logs its errors to `errors.log`."""
+    [block] = re.findall(r"(?s)```nginx\n(.*?)```", (ROOT / "man" / page).read_text())
+    block = block.replace("broker.internal:7800", name).replace("/etc/nginx/cmq-ca.pem", f"{ca_of}/identity/ca.pem")
+    return start_with_locations(cmq, block,
+                                f"error_log errors.log; upstream {name} {{ server {broker.address('https')}; }}")
+
+
+def status_of(address: str, path: str) -> int:
+    with closing(http.client.HTTPConnection(address, timeout=TIMEOUT)) as connection:
+        connection.request("GET", path)
+        return connection.getresponse().status
+
+
+def test_the_console_and_its_api_work_behind_the_block_of_the_manual(cmq: Command, production: Broker) -> None:
+    address = start_with_recipe(cmq, production, "monitoring.md")
+    assert status_of(address, "/cmq/console/") == 200
+    assert cmq.json("queue", "list", "--endpoint", f"http://{address}/cmq{PATH}")["queues"] == []
+
+
+@pytest.mark.parametrize("page, path", [("configuration.md", "/console/"), ("monitoring.md", "/cmq/console/")])
+@pytest.mark.parametrize("mistake, reason", [({"ca_of": "other"}, "certificate verify error"),
+                                             ({"name": "other.internal"}, "certificate does not match")])
+def test_the_blocks_of_the_manual_verify_the_broker(cmq: Command, production: Broker, page: str, path: str,
+                                                    mistake: dict[str, str], reason: str) -> None:
+    cmq("init", "other", "--name", "broker.internal")
+    assert status_of(start_with_recipe(cmq, production, page, **mistake), path) == BAD_GATEWAY
+    assert reason in (cmq.home / "errors.log").read_text()
+
+
 def test_sqs_and_commands_work_behind_the_block_of_the_manual(cmq: Command, production: Broker) -> None:
-    [block] = re.findall(r"(?s)```nginx\n(.*?)```", (ROOT / "man/configuration.md").read_text())
-    address = start_with_locations(cmq, block.replace("https://broker.internal:7800", production.url("https")))
+    address = start_with_recipe(cmq, production, "configuration.md")
     sqs = sqs_at(address)
     url = sqs.create_queue(QueueName="orders")["QueueUrl"]
     assert url == f"http://{address}/000000000000/orders"
