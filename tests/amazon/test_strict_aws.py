@@ -1,4 +1,4 @@
-"""Requests that only --strict-aws refuses, or warns of."""
+"""Requests that only --strict-aws refuses, or warns of, and some that it lets pass."""
 
 import json
 import os
@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from client import Topic, advance, arn_of, bodies, cmq
+from client import KiB, Topic, advance, arn_of, bodies, cmq
 from errors import refused
 from inside import boto3_inside
 from process import ROOT
@@ -147,6 +147,26 @@ def test_a_queue_must_let_its_topic_send_and_cmq_with_warns_once(capfd):
     said = capfd.readouterr().err
     assert said.count("cmq: warning: --strict-aws: queue lacking0 has no Policy that lets topic guarded send to it, "
                       "so Amazon would not deliver its messages\n") == 1, said
+
+
+def test_a_topic_with_an_archive_can_be_deleted(aws):
+    topic = aws.fifo_topic(ArchivePolicy={"MessageRetentionPeriod": "30"})
+    topic.call("DeleteTopic")
+    with refused("NotFound"):
+        topic.attributes()
+
+
+def test_a_topic_above_256_kib_accepts_any_subscriptions(aws):
+    topic = aws.topic(MaximumMessageSize=256 * KiB + 1)
+    topic.call("Subscribe", Protocol="email", Endpoint="large@example.com")
+    for _ in range(100):
+        topic.subscribe()
+    assert len(topic.subscriptions()) == 101
+
+
+def test_throughput_per_group_needs_no_deduplication_scope(aws):
+    attributes = aws.fifo_queue(FifoThroughputLimit="perMessageGroupId").attributes()
+    assert (attributes["FifoThroughputLimit"], attributes["DeduplicationScope"]) == ("perMessageGroupId", "queue")
 
 
 def test_a_reset_ends_the_waits(aws):

@@ -40,6 +40,9 @@ inline constexpr auto leniencies = [] {
         {"old_handle", exempt, "Amazon also reports success"},
         {"filter_precision", exempt, "it changes which messages match, not which requests succeed"},
         {"wider_settings", exempt, "the option affects only the SQS and SNS APIs"},
+        {"archived_topic", exempt, "the option does not check this rule"},
+        {"large_topic", exempt, "the option does not check this rule"},
+        {"group_throughput", exempt, "the option does not check this rule"},
     });
 }();
 
