@@ -34,6 +34,8 @@ const conditions = [
   "/items/0/a~1b exists",
   "/items/length exists",
   "/items missing",
+  "/items/*/n == 1",
+  "/* > 12345678901234567890",
   '/items ~ null,"n"',
   "attributes.try > 9",
   'attributes.try > "9"',

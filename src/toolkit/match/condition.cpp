@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "base/text.h"
 
@@ -108,12 +110,26 @@ Json json_of(const std::string& text) {
 
 const Json* value_at(const Json& json, const std::string& pointer) {
     if (json.is_discarded()) return nullptr;
-    try {
-        const Json::json_pointer path(pointer);
-        return json.contains(path) ? &json.at(path) : nullptr;
-    } catch (const Json::exception&) {  // a word where a list wants a number
-        return nullptr;
-    }
+    const Json* found = nullptr;
+    any_path(json, pointer_keys(pointer), [&found](const PathEnd& end) {
+        if (end.is_complete) found = &end.value;
+        return end.is_complete;
+    });
+    return found;
+}
+
+/// Returns the pointer `keys` for a report, with the wildcards filled in as far as `path` goes.
+std::string shown_pointer(std::span<const std::string> keys, std::span<const std::string> path) {
+    std::vector<std::string> shown(keys.begin(), keys.end());
+    for (std::size_t at = 0; at < path.size(); ++at)
+        if (shown[at] == wildcard) shown[at] = shortened(path[at]);
+    return shown.empty() ? "the body" : pointer_of(shown);
+}
+
+/// Whether `one` rather than `other` is the fault of a body that has both, in different elements.
+bool outweighs(const Condition::Fault& one, const Condition::Fault& other) {
+    if (one.is_undecided != other.is_undecided) return one.is_undecided;
+    return one.distance < other.distance;
 }
 
 const std::string* payload_in(const Json& json) {
@@ -136,6 +152,12 @@ const Json* Body::at(const std::string& pointer) const {
     const auto [known, is_new] = values_.try_emplace(pointer);
     if (is_new) known->second = value_at(json(), pointer);
     return known->second;
+}
+
+Number Body::number(const Json& value) const {
+    if (!may_be_rounded(value)) return number_of(value, {}, {});
+    if (literals_.empty()) literals_ = rounded_literals(json(), text_);
+    return number_of(value, literals_.at(&value), {});
 }
 
 const Body* Body::payload() const {
@@ -229,8 +251,10 @@ Status Condition::parse_subject(std::string_view subject) {
     }
     if (!subject.starts_with(attribute_prefix)) {
         pointer_ = subject;
-        if (is_pointer(pointer_)) return {};
-        return not_a_condition(text_, "in a JSON pointer ~ is written ~0");
+        if (!is_pointer(pointer_))
+            return not_a_condition(text_, "in a JSON pointer ~ is written ~0");
+        keys_ = pointer_keys(pointer_);
+        return {};
     }
     attribute_ = subject.substr(attribute_prefix.size());
     if (!attribute_.empty() && std::ranges::all_of(attribute_, is_attribute_character)) return {};
@@ -314,18 +338,67 @@ std::optional<Condition::Fault> Condition::fault_in(const Body& whole, Attribute
     const auto& text = body.text();
     if (pointer_.empty()) {
         if (is_ordering() && body.json().is_number())
-            return fault_in_value("the body", body.json(), text, wording);
+            return fault_in_value("the body", body.json(), body, wording);
         if (is_ordering()) return Fault{"the body is not a number", 3, true};
         if (holds(text)) return {};
         return Fault{wording == Wording::needed ? "the body is " + shortened(text) : ""};
     }
-    if (const auto* value = body.at(pointer_))
-        return fault_in_value(pointer_, *value, text, wording);
-    if (!body.json().is_discarded()) return fault_without_value(pointer_);
+    if (!body.json().is_discarded()) return fault_along_pointer(body, wording);
     if (is_deeper_than(depth_max, text))
         return Fault{"the body is nested more than " + std::to_string(depth_max) + " deep", 3,
                      true};
     return Fault{"the body is not JSON", 3, test_ == Test::differs || test_ == Test::missing};
+}
+
+std::optional<Condition::Fault> Condition::fault_along_pointer(const Body& body,
+                                                               Wording wording) const {
+    std::optional<Fault> chosen;
+    std::size_t ends = 0;
+    const auto is_met = [&](const PathEnd& end) {
+        ++ends;
+        auto fault = fault_at(end, body, Wording::needless);
+        if (!fault) return true;
+        if (!chosen || outweighs(*fault, *chosen))
+            chosen = wording == Wording::needed ? fault_at(end, body, wording) : std::move(fault);
+        return false;
+    };
+    if (any_path(body.json(), keys_, std::cref(is_met))) return {};
+    if (wording == Wording::needless || !chosen) return chosen;
+    if (ends > 1) chosen->text += ", and no other " + pointer_ + " matches";
+    if (const auto meant = without_brackets(pointer_); meant && !body.at(pointer_))
+        chosen->text += "; did you mean " + *meant + '?';
+    return chosen;
+}
+
+std::optional<Condition::Fault> Condition::fault_at(const PathEnd& end, const Body& body,
+                                                    Wording wording) const {
+    const bool is_worded = wording == Wording::needed;
+    const auto named = std::span(keys_).first(end.is_empty ? end.path.size() : keys_.size());
+    const auto subject = is_worded ? shown_pointer(named, end.path) : std::string();
+    if (end.is_empty) return Fault{is_worded ? subject + " is " + written(end.value) : "", 2};
+    if (end.is_complete) return fault_in_value(subject, end.value, body, wording);
+    return fault_without_value(subject, wording);
+}
+
+std::optional<Condition::DeadEnd> Condition::dead_end_in(const Body& whole) const {
+    if (pointer_.empty()) return {};
+    std::size_t depth = 0;
+    std::set<std::string> names;
+    const auto is_reached = [&](const PathEnd& end) {
+        if (end.is_complete || end.is_empty || (end.value.is_array() && end.value.empty()))
+            return true;
+        if (end.path.size() > depth) names.clear();
+        depth = std::max(depth, end.path.size());
+        if (end.path.size() < depth || !end.value.is_object()) return false;
+        for (const auto& member : end.value.items()) {
+            names.insert(shortened(member.key()));
+            if (names.size() > DeadEnd::keys_max) names.erase(std::prev(names.end()));
+        }
+        return false;
+    };
+    if (any_path(whole.opened_for(pointer_).json(), keys_, is_reached)) return {};
+    return DeadEnd{pointer_of(std::span(keys_).first(depth)),
+                   std::vector<std::string>(names.begin(), names.end())};
 }
 
 std::optional<std::string> Condition::meant_for_payload(const Body& body) const {
@@ -348,19 +421,23 @@ std::optional<Condition::Fault> Condition::fault_in_attribute(Attributes attribu
     const auto subject = (is_about_origin_ ? "" : "attribute ") + attribute_;
     for (const auto& [name, text] : attributes) {
         if (name != attribute_) continue;
-        const auto parsed = json_ && json_->is_number() ? json_of(text) : Json();
-        return fault_in_value(subject, parsed.is_number() ? parsed : Json(text), text, wording);
+        const Body value(text);
+        if (json_ && json_->is_number() && value.json().is_number())
+            return fault_in_value(subject, value.json(), value, wording);
+        return fault_in_value(subject, Json(text), value, wording);
     }
-    return fault_without_value(subject);
+    return fault_without_value(subject, wording);
 }
 
-std::optional<Condition::Fault> Condition::fault_without_value(const std::string& subject) const {
+std::optional<Condition::Fault> Condition::fault_without_value(const std::string& subject,
+                                                               Wording wording) const {
     if (test_ == Test::missing) return {};
-    return Fault{"there is no " + subject, 2, test_ == Test::differs};
+    return Fault{wording == Wording::needed ? "there is no " + subject : "", 2,
+                 test_ == Test::differs};
 }
 
 std::optional<Condition::Fault> Condition::fault_in_value(const std::string& subject,
-                                                          const Json& value, std::string_view text,
+                                                          const Json& value, const Body& body,
                                                           Wording wording) const {
     const auto found = [&] {
         return wording == Wording::needed ? subject + " is " + shortened(written(value)) : "";
@@ -369,9 +446,10 @@ std::optional<Condition::Fault> Condition::fault_in_value(const std::string& sub
     if (test_ == Test::exists || test_ == Test::missing) {
         is_good = test_ == Test::exists;
     } else if (test_ == Test::matches) {
-        is_good = holds(value.is_string() ? value.get<std::string>() : written(value));
+        is_good =
+            value.is_string() ? holds(value.get_ref<const std::string&>()) : holds(written(value));
     } else if (value.is_number() && json_->is_number()) {
-        is_good = accepts(compare(number_of(value, text, pointer_), number_));
+        is_good = accepts(compare(body.number(value), number_));
     } else if (value.is_string() && json_->is_string()) {
         is_good =
             accepts(value.get_ref<const std::string&>() <=> json_->get_ref<const std::string&>());

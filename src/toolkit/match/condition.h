@@ -9,6 +9,7 @@
 //     /total >= 100        also <, <=, >: two numbers (match/number.h), or two texts byte by byte
 //     > 100                the whole body is a number, and a larger one
 //     /coupon exists       there is a value, even null; `missing`: the body is JSON, and has none
+//     /items/*/qty < 0     one element or member meets it; else undecided if one is undecided
 //     attributes.zone ...  as after a pointer; compared with a number, its text is read as one
 //     dead_letter_from ... the same for each of `origin_keys`
 //
@@ -27,9 +28,11 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/result.h"
 #include "match/number.h"
+#include "match/pointer.h"
 
 namespace re2 {
 class RE2;
@@ -53,8 +56,11 @@ public:
     /// Returns a discarded value if the body is not JSON, or is nested so deeply that parsing it
     /// could exhaust the stack.
     const nlohmann::json& json() const;
-    /// Returns the value that `pointer` leads to; null: there is none.
+    /// Returns the first value that the valid `pointer` leads to; null: there is none.
     const nlohmann::json* at(const std::string& pointer) const;
+    /// Converts `value`, which must be a number within json(). All calls together read the text at
+    /// most once more, so that a wildcard over large numbers stays linear.
+    Number number(const nlohmann::json& value) const;
     /// Returns the payload of an SNS envelope; null: this is no envelope.
     const Body* payload() const;
     /// If `pointer` enters the JSON payload of an envelope, returns a body in which it can be
@@ -66,6 +72,7 @@ private:
     mutable std::shared_ptr<const nlohmann::json> json_;
     mutable std::map<std::string, const nlohmann::json*> values_;          // by pointer
     mutable std::optional<std::shared_ptr<const Body>> payload_, opened_;  // null: there is none
+    mutable std::map<const nlohmann::json*, std::string> literals_;        // see rounded_literals()
 };
 
 class Condition {
@@ -93,6 +100,20 @@ public:
     /// would decide this one otherwise.
     std::optional<std::string> meant_for_payload(const Body& body) const;
     const std::string& text() const { return text_; }
+    /// Returns the pointer as written; empty if the subject is the whole body or an attribute.
+    const std::string& pointer() const { return pointer_; }
+    bool is_exists() const { return test_ == Test::exists; }
+    bool is_presence() const { return test_ == Test::exists || test_ == Test::missing; }
+
+    /// The place where a pointer stops in a body that lacks it.
+    struct DeadEnd {
+        std::string place{};              // the part of the pointer that the body has; "": the top
+        std::vector<std::string> keys{};  // of the objects at `place`: sorted, at most `keys_max`
+        static constexpr std::size_t keys_max = 20;
+    };
+    /// Returns nothing if the body has the pointer, if the pointer leads into an empty list (or a
+    /// wildcard into an empty object), or if the condition has no pointer.
+    std::optional<DeadEnd> dead_end_in(const Body& body) const;
 
 private:
     enum class Test { equals, differs, matches, below, at_most, above, at_least, exists, missing };
@@ -105,13 +126,16 @@ private:
     bool holds(const std::string& value) const;
     bool accepts(std::partial_ordering order) const;
     std::optional<Fault> fault_in_attribute(Attributes attributes, Wording wording) const;
-    std::optional<Fault> fault_without_value(const std::string& subject) const;
-    /// `value` is what the pointer selects in the JSON `text`; without a pointer, all of it.
+    std::optional<Fault> fault_along_pointer(const Body& body, Wording wording) const;
+    std::optional<Fault> fault_at(const PathEnd& end, const Body& body, Wording wording) const;
+    std::optional<Fault> fault_without_value(const std::string& subject, Wording wording) const;
+    /// If `value` is a number, it must be a part of `body`.
     std::optional<Fault> fault_in_value(const std::string& subject, const nlohmann::json& value,
-                                        std::string_view text, Wording wording) const;
+                                        const Body& body, Wording wording) const;
 
     std::string text_;
     std::string pointer_, attribute_;  // at most one of them; neither: the whole body
+    std::vector<std::string> keys_;    // of `pointer_`
     bool is_about_origin_ = false;     // `attribute_` is one of `origin_keys`
     Test test_ = Test::equals;
     std::string value_;                           // what the whole body is compared with

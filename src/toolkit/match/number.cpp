@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cmath>
 #include <nlohmann/json.hpp>
+#include <utility>
+#include <vector>
 
 namespace cmq::expect {
 namespace {
@@ -35,6 +37,26 @@ std::string literal_at(std::string_view text, const std::string& pointer) {
 }
 
 }  // namespace
+
+bool may_be_rounded(const nlohmann::json& value) {
+    return value.is_number_float() && std::abs(value.get<double>()) >= exact_below;
+}
+
+std::map<const nlohmann::json*, std::string> rounded_literals(const nlohmann::json& root,
+                                                              std::string_view text) {
+    std::map<const nlohmann::json*, std::string> found;
+    const auto literals = nlohmann::json::parse(with_quoted_numbers(text));
+    std::vector<std::pair<const nlohmann::json*, const nlohmann::json*>> left{{&root, &literals}};
+    while (!left.empty()) {  // The two trees have the same shape.
+        const auto [value, literal] = left.back();
+        left.pop_back();
+        if (may_be_rounded(*value)) found.emplace(value, literal->get<std::string>());
+        if (!value->is_structured()) continue;
+        auto twin = literal->begin();
+        for (const auto& child : *value) left.emplace_back(&child, &*twin++);
+    }
+    return found;
+}
 
 Number number_of(const nlohmann::json& value, std::string_view text, const std::string& pointer) {
     const auto rounded = value.get<double>();

@@ -52,20 +52,43 @@ function canonical(value) {
 const member = (value, name) =>
   value instanceof Object && {}.propertyIsEnumerable.call(value, name) ? value[name] : undefined;
 
-/** @param {Message} message @param {string} subject @returns {any} Undefined if there is none. */
-function valueAt(message, subject) {
-  if (subject.startsWith("/")) {
-    const unescaped = (/** @type {string} */ name) => name.replace(/~1/g, "/").replace(/~0/g, "~");
-    return subject.split("/").slice(1).map(unescaped).reduce(member, parse(message.msgBody));
+/**
+ * Returns what one key of a pointer selects in `value`. An absent value is undefined.
+ * @param {any} value @param {string} name @returns {any[]}
+ */
+const children = (value, name) =>
+  name === "*" && value instanceof Object ? Object.values(value) : [member(value, name)];
+
+/** @param {string} text @param {string} pointer @returns {any[]} Empty unless `text` is JSON. */
+function valuesAlong(text, pointer) {
+  const body = parse(text);
+  if (body === undefined) return [];
+  const isEnvelope = body?.Type === "Notification" && typeof body.TopicArn === "string";
+  if (isEnvelope && pointer.startsWith("/Message/") && typeof body.Message === "string")
+    body.Message = parse(body.Message);
+  let values = [body];
+  for (const key of pointer.split("/").slice(1)) {
+    const name = key.replace(/~1/g, "/").replace(/~0/g, "~");
+    values = values.flatMap((value) => children(value, name));
   }
+  return values;
+}
+
+/**
+ * Returns the values of which one must meet the condition. An absent value is undefined.
+ * @param {Message} message @param {string} subject @returns {any[]}
+ */
+function valuesAt(message, subject) {
+  if (subject.startsWith("/")) return valuesAlong(message.msgBody, subject);
   if (subject.startsWith("attributes."))
-    return member(message.msgAttributes, subject.slice("attributes.".length));
-  return {
+    return [member(message.msgAttributes, subject.slice("attributes.".length))];
+  const value = {
     "": message.msgBody,
     dead_letter_from: message.originalQueueName,
     dead_letter_reason: message.deadLetterReason,
     dead_letter_attempts: message.originalDequeueCount?.toString(),
   }[subject];
+  return [value];
 }
 
 /**
@@ -111,15 +134,10 @@ function testOf(subject, operator, operand) {
 function parseCondition(text) {
   const [, subject = "", operator, operand] = grammar.exec(text) ?? [];
   if (!operator) throw new Error(`“${text}” is not a condition.`);
-  if (operator === "missing")
-    return (message) =>
-      valueAt(message, subject) === undefined &&
-      (!subject.startsWith("/") || parse(message.msgBody) !== undefined);
+  if (operator === "missing") return (message) => valuesAt(message, subject).includes(undefined);
   const test = testOf(subject, operator, operand);
-  return (message) => {
-    const value = valueAt(message, subject);
-    return value !== undefined && test(value);
-  };
+  return (message) =>
+    valuesAt(message, subject).some((value) => value !== undefined && test(value));
 }
 
 /**
