@@ -13,14 +13,15 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "cli/errors.h"
+#include "client/answer.h"
 #include "client/connection.h"
 #include "client/endpoint.h"
+#include "client/session.h"
 #include "cluster/join/identity.h"
 #include "cmd/commands.h"
 #include "cmd/plan/plan.h"
 #include "cmd/resources/apply.h"
 #include "flow/inspect/observing.h"
-#include "server/resets.h"
 
 namespace cmq::cmd {
 namespace {
@@ -96,24 +97,51 @@ Status reset_queues(client::Client& client, const Resources& wanted) {
     return {};
 }
 
-/// Messages may have outlived their source. They would arrive as soon as their target is purged.
-Status reset_outboxes(client::Client& client) {
+/// Returns the sources of the namespace's outboxes. Messages may have outlived their source, and
+/// would arrive as soon as their target is purged.
+Result<Words> outbox_sources(client::Client& client) {
     const auto list = CMQ_TRY(client.admin().outboxes());
-    if (list.outboxes.empty()) return {};
+    Words sources;
+    if (list.outboxes.empty()) return sources;
     const auto own = CMQ_TRY(client.tenants().name_space());
     for (const auto& outbox : list.outboxes)
         if (outbox.namespace_name == own.name && outbox.kind != "schedule")
-            CMQ_TRY(unless_deleted(client.admin().reset_queue(outbox.source)));
-    return {};
+            sources.push_back(outbox.source);
+    return sources;
 }
 
 Status reset_namespace(client::Client& client, const Resources& wanted) {
-    CMQ_TRY(reset_outboxes(client));
+    for (const auto& source : CMQ_TRY(outbox_sources(client)))
+        CMQ_TRY(unless_deleted(client.admin().reset_queue(source)));
     for (const auto& schedule : CMQ_TRY(client.schedules()))
         CMQ_TRY(unless_deleted(client.remove_schedule(schedule.name)));
     for (const auto& topic : CMQ_TRY(client.topics().all("")))
         CMQ_TRY(unless_deleted(reset_topic(client, wanted, topic.name)));
     return reset_queues(client, wanted);
+}
+
+/// Empties the namespace `space`, and keeps its resources with their settings. Sources go before
+/// their targets, because a message that waits for room moves on as soon as its target is empty.
+Status empty_namespace(client::Options options, const std::string& space) {
+    auto client = CMQ_TRY(connect_to(options, space));
+    if (!space.empty()) options.signer.space = space;
+    const auto session = CMQ_TRY(client::Session::open(std::move(options)));
+    const auto empty = [&](const char* kind, const std::string& name) -> Status {
+        const auth::Parameters parameters{{kind, name}, {"resetMessages", "true"}};
+        const auto answer =
+            CMQ_TRY(session->call("ClearQueue", parameters, client::Session::Repeat::once));
+        return unless_deleted(client::decode_done(answer));
+    };
+    for (const auto& source : CMQ_TRY(outbox_sources(client))) CMQ_TRY(empty("queueName", source));
+    for (const auto& topic : CMQ_TRY(client.topics().all("")))
+        CMQ_TRY(empty("topicName", topic.name));
+    for (const auto& subscription : CMQ_TRY(client.topics().all_subscriptions("")))
+        CMQ_TRY(empty("queueName", subscription.name));
+    // The second pass removes the dead letters that have arrived during the first.
+    const auto queues = CMQ_TRY(client.all_queues(""));
+    for (int pass = 0; pass < 2; ++pass)
+        for (const auto& queue : queues) CMQ_TRY(empty("queueName", queue.name));
+    return {};
 }
 
 /// `apply_file` would send the messages only to a queue that has never had any.
@@ -148,7 +176,7 @@ Result<Description> description_of_seed(const Seed& seed, const Description& at_
 }
 
 Status return_to_seed(Context& context, const Words& other_nodes, Description wanted,
-                      const Words& queues) {
+                      const Words& queues, server::ResetScope scope) {
     const auto options = CMQ_TRY(context.client_options());
     auto client = CMQ_TRY(client::Client::open(options));
     CMQ_TRY(client.admin().forget_faults());
@@ -157,6 +185,11 @@ Status return_to_seed(Context& context, const Words& other_nodes, Description wa
     for (auto& space : wanted.namespaces) {
         const auto own = CMQ_TRY(client.tenants().name_space());
         parts[equal_ignoring_case(space.name, own.name) ? "" : space.name] = &space.resources;
+    }
+    if (scope == server::ResetScope::messages) {
+        for (const auto& part : parts)
+            CMQ_TRY(unless_deleted(empty_namespace(options, part.first)));
+        return client.admin().move_clock({}, false);
     }
     auto& own_queues = parts[""]->queues;
     for (const auto& name : queues)
@@ -175,15 +208,20 @@ Status return_to_seed(Context& context, const Words& other_nodes, Description wa
     return {};
 }
 
-Status request_reset(client::Endpoint endpoint, const client::Options& options) {
+Status request_reset(client::Endpoint endpoint, const char* path, const client::Options& options) {
     constexpr std::chrono::minutes timeout{10};
-    endpoint.path = server::Resets::path;
+    endpoint.path = path;
     const auto form = client::signed_form("Reset", {}, options.signer, endpoint.authority(),
                                           endpoint.path, {SystemClock().wall()});
     auto connection = CMQ_TRY(client::Connection::open(endpoint, {.ca_file = options.ca_file}));
     const auto answer = CMQ_TRY(connection.post(form, {timeout, {}, options.deadline}));
-    if (answer.status == 200) return {};
     const auto json = nlohmann::json::parse(answer.body, nullptr, false);
+    if (answer.status == 200 && json.contains("reset")) return {};
+    // The CMQ API answers at every path that the broker does not know, with the status 200.
+    if (answer.status == 200 && json.contains("code"))
+        return fail(Code::invalid,
+                    "the broker is too old for this kind of reset, and has deleted "
+                    "nothing; restart the broker with this version of cmq");
     if (answer.status == 404 || !json.is_object())
         return fail(Code::invalid, endpoint.url() + " cannot be reset (HTTP status " +
                                        std::to_string(answer.status) + ")");
@@ -195,6 +233,7 @@ Status request_reset(client::Endpoint endpoint, const client::Options& options) 
 
 struct ResetCommand final : Command {
     ResetCommand() : Command("reset", "Reset a development broker to its seed file, for tests") {}
+    bool only_messages = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -204,11 +243,16 @@ struct ResetCommand final : Command {
             "Ports, keys and queue URLs stay, and consumers of the remaining queues keep running.");
         arguments.about(
             "Works only on brokers started by `cmq serve --dev` or `cmq with`. The HTTP request "
-            "POST /_cmq/reset does the same, and needs no key from the broker's own user. See "
-            "cmq-testing(7).");
+            "POST /_cmq/reset (for --only-messages, /_cmq/reset/messages) does the same, and needs "
+            "no key from the broker's own user. See cmq-testing(7).");
+        arguments.flag("--only-messages", only_messages,
+                       "keep all queues, topics, subscriptions and schedules with their settings, "
+                       "and do not apply the seed or send its messages");
         arguments.connects(Schemes::http);
         arguments.example("cmq with --queue jobs -- sh -c 'cmq send jobs old; cmq reset'",
                           "send a message, then return to an empty queue");
+        arguments.example("cmq with --init 'cmq queue create jobs' -- cmq reset --only-messages",
+                          "keep the queue that an init script has created");
     }
 
     Status run(Context& context) override {
@@ -217,23 +261,26 @@ struct ResetCommand final : Command {
         // The broker's own user could reset it with any key. This call fails for a wrong key, and
         // for a production broker.
         CMQ_TRY(client.admin().forget_faults());
+        const auto* path = only_messages ? server::Resets::messages_path : server::Resets::path;
         Status reset = fail(Code::invalid, "a reset needs an https or http endpoint");
         for (const auto& endpoint : CMQ_TRY(client::parse_endpoints(options.endpoints))) {
             if (endpoint.speaks != net::Speaks::http) continue;
-            reset = request_reset(endpoint, options);
+            reset = request_reset(endpoint, path, options);
             if (reset ||
                 (reset.error().code != Code::unreachable && reset.error().code != Code::exists))
                 break;
         }
-        if (reset) context.out << "reset the broker to its seed\n";
+        if (reset)
+            context.out << (only_messages ? "emptied the broker\n"
+                                          : "reset the broker to its seed\n");
         return reset;
     }
 };
 
 }  // namespace
 
-Status reset_broker(Context& context, const Served& served, Seed seed,
-                    const Description& at_start) {
+Status reset_broker(Context& context, const Served& served, Seed seed, const Description& at_start,
+                    server::ResetScope scope) {
     const auto recorded = CMQ_TRY(recorded_seed(served.data));
     if (recorded) seed.add(*recorded);
     if (!recorded && seed.is_empty() && served.node != cluster::founder && !served.others.empty())
@@ -244,7 +291,7 @@ Status reset_broker(Context& context, const Served& served, Seed seed,
     const auto before = std::filesystem::current_path(gone);
     std::filesystem::current_path(seed.directory, gone);
     const auto wanted = description_of_seed(seed, at_start, context.err);
-    auto done = wanted ? return_to_seed(context, served.others, *wanted, seed.queues)
+    auto done = wanted ? return_to_seed(context, served.others, *wanted, seed.queues, scope)
                        : Status(tl::unexpected(wanted.error()));
     std::filesystem::current_path(before, gone);
     return done;

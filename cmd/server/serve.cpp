@@ -94,12 +94,12 @@ void log_conflicts(const Words& conflicts) {
 }
 
 Status reset_to_seed(const Context& context, const LocalBroker& local, const Seed& seed,
-                     const Description& at_start) {
+                     const Description& at_start, server::ResetScope scope) {
     auto served = local.served;
     served.others = local.node->others();
     std::ostringstream steps;  // They are not shown: they would fill the log.
     auto client = client_of({steps, steps, context.in, context.commands}, served.access);
-    return reset_broker(client, served, seed, at_start);
+    return reset_broker(client, served, seed, at_start, scope);
 }
 
 struct Serve final : Command, ServeOptions {
@@ -330,8 +330,9 @@ struct Serve final : Command, ServeOptions {
         // This notes the working directory, which `detach` leaves.
         const auto initial = seed_here(queues, seed, seed_variables);
         if (apart) CMQ_TRY(apart->detach(local.served.data / "cmq.log"));
-        return serve_until_stopped(*files, *this, local, service,
-                                   [&] { return reset_to_seed(context, local, initial, seeded); });
+        return serve_until_stopped(*files, *this, local, service, [&](auto scope) {
+            return reset_to_seed(context, local, initial, seeded, scope);
+        });
     }
 
     /// Returns a broker without a node if the broker was running already.

@@ -106,7 +106,8 @@ void renew_certificates(store::Files& files, const ServeOptions& asked, LocalBro
 
 /// Handles signals and periodic checks. Returns at a signal to stop, or if the node cannot go on.
 Status await_stop(store::Files& files, const ServeOptions& asked, LocalBroker& local,
-                  const ServiceManager& service, const std::function<Status()>& reset) {
+                  const ServiceManager& service,
+                  const std::function<Status(server::ResetScope)>& reset) {
     const SystemClock clock;
     const auto responds = [&local](auto timeout) { return local.node->responds(timeout); };
     for (auto renewed_at = clock.wall();;) {
@@ -161,7 +162,8 @@ bool pause_unless_stopped() {
 }
 
 Status serve_until_stopped(store::Files& files, const ServeOptions& asked, LocalBroker& local,
-                           const ServiceManager& service, const std::function<Status()>& reset) {
+                           const ServiceManager& service,
+                           const std::function<Status(server::ResetScope)>& reset) {
     service.ready();
     forget_startup_code();
     const auto ended = await_stop(files, asked, local, service, reset);

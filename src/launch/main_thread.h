@@ -7,6 +7,10 @@
 
 #include "launch/startup.h"
 
+namespace cmq::server {
+enum class ResetScope;
+}
+
 namespace cmq::cmd {
 
 /// Wakes the main thread to reset a development broker. SIGURG is otherwise ignored, so it is free.
@@ -22,6 +26,7 @@ bool pause_unless_stopped();
 /// Reloads settings on SIGHUP and renews certificates until SIGINT or SIGTERM, then stops the node.
 /// Calls `reset` when a client asks to reset a development broker.
 Status serve_until_stopped(store::Files& files, const ServeOptions& asked, LocalBroker& local,
-                           const ServiceManager& service, const std::function<Status()>& reset);
+                           const ServiceManager& service,
+                           const std::function<Status(server::ResetScope)>& reset);
 
 }  // namespace cmq::cmd

@@ -109,9 +109,12 @@ struct ClearQueue {
     std::string_view queue;
     /// Also forgets its results, pause, used permits, labels and last failure. Since version 16.
     bool resets = false;
+    /// With `resets`: keeps the labels, and restarts the queue's schedules. Since version 22.
+    bool keeps_settings = false;
 
     Traits traits() const {
-        return Traits(resets ? ledger_format : oldest_format, Repetition::harmful, Issuer::client,
+        const auto format = resets ? ledger_format : oldest_format;
+        return Traits(keeps_settings ? format_22 : format, Repetition::harmful, Issuer::client,
                       Cost::control, Effect::empties, queue, no_payload, Verb::manage);
     }
 };

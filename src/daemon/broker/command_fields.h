@@ -102,7 +102,10 @@ void binary_fields(auto& visit, MaybeConst<HistoryCut> auto& v) { visit(v.queue,
 void binary_fields(auto& visit, MaybeConst<TrimHistory> auto& v) { visit(v.cuts); }
 
 /// Omits the flag ClearQueue::resets, which is encoded in the command's type byte instead.
-void binary_fields(auto& visit, MaybeConst<ClearQueue> auto& v) { visit(v.queue); }
+void binary_fields(auto& visit, MaybeConst<ClearQueue> auto& v) {
+    visit(v.queue);
+    visit.since(format_22, v.keeps_settings);
+}
 
 void binary_fields(auto& visit, MaybeConst<Send> auto& v) {
     visit(v.queue, v.delay, v.dedup_id, v.bodies);

@@ -425,7 +425,7 @@ Status Node::create_queue(const std::string& name) {
                     "\": " + protocol::wire_error(made.outcome.error()).text);
 }
 
-void Node::serve_resets(const std::function<Status()>& reset) {
+void Node::serve_resets(const std::function<Status(server::ResetScope)>& reset) {
     parts_->service->resets.serve(reset);
 }
 

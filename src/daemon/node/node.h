@@ -14,6 +14,10 @@
 #include "node/config/options.h"
 #include "raft/types.h"
 
+namespace cmq::server {
+enum class ResetScope;
+}
+
 namespace cmq::node {
 
 /// Exit status when the cluster uses a newer format than this program knows. The same as for any
@@ -65,7 +69,7 @@ public:
     /// Ends the seeding, and tells `cmq doctor` which entries were skipped. Call it at most once.
     void set_seed_conflicts(std::vector<std::string> conflicts);
     /// Runs `reset` if clients have asked for that, and answers them.
-    void serve_resets(const std::function<Status()>& reset);
+    void serve_resets(const std::function<Status(server::ResetScope)>& reset);
     /// Reads the certificates and the file of keys again; the old ones stay when the new are bad.
     Status reload();
     /// Replaces certificates that expire soon. Call it regularly, but not while `reload` runs.

@@ -281,7 +281,8 @@ std::optional<std::uint16_t> Node::Parts::port_of(std::string_view name) const {
 
 void Node::Parts::on_request(net::Request&& request, net::Responder&& answer) {
     if (auto allowed = amazon_api->preflight(request)) return answer.send(*std::move(allowed));
-    if (options.on_reset && request.path == server::Resets::path) {
+    if (options.on_reset &&
+        (request.path == server::Resets::path || request.path == server::Resets::messages_path)) {
         if (service->resets.add(request, std::move(answer), amazon_api->options(),
                                 *keys->keyring().table(), clock.wall()))
             options.on_reset();

@@ -115,13 +115,15 @@ Decoded<Call> delete_queue(const Fields& fields, broker::Namespace space) {
 }
 
 Decoded<Call> clear_queue(const Fields& fields, broker::Namespace space) {
-    const bool resets = CMQ_TRY(truth(fields, "reset")).value_or(false);
+    const bool keeps_settings = CMQ_TRY(truth(fields, "resetMessages")).value_or(false);
+    const bool resets = CMQ_TRY(truth(fields, "reset")).value_or(false) || keeps_settings;
     Place place{broker::space_of(space, broker::Kind::topic), {}};
     if (resets && fields.find("topicName"))
         place.queue = CMQ_TRY(topic_name(fields));
     else
         place = CMQ_TRY(place_of(fields, space));
-    return Call{broker::Command{place.space, broker::ClearQueue{place.queue, resets}}, {}, resets};
+    const broker::ClearQueue command{place.queue, resets, keeps_settings};
+    return Call{broker::Command{place.space, broker::Action{command}}, {}, resets};
 }
 
 Decoded<Call> rewind_queue(const Fields& fields, broker::Namespace space) {

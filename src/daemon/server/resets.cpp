@@ -1,5 +1,6 @@
 #include "server/resets.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
 #include <vector>
@@ -71,17 +72,27 @@ bool Resets::add(const net::Request& request, net::Responder answer, const amazo
         answer.send(reset_response(405, "a reset needs POST", fields + "\r\nAllow: POST"));
         return false;
     }
-    waiting_.push({std::move(answer), std::move(fields)});
+    if (!request.query.empty()) {
+        const std::string hint = "a reset takes no parameters; to keep queues and topics, post to ";
+        answer.send(reset_response(400, hint + messages_path, fields));
+        return false;
+    }
+    const auto scope = request.path == path ? ResetScope::everything : ResetScope::messages;
+    waiting_.push({std::move(answer), std::move(fields), scope});
     return true;
 }
 
-void Resets::serve(const std::function<Status()>& reset) {
+void Resets::serve(const std::function<Status(ResetScope)>& reset) {
     std::vector<Waiting> requests;
     if (!waiting_.take(requests, Steady{})) return;
-    const auto done = reset();
-    const int status = done ? 200 : done.error().code == Code::exists ? 409 : 500;
-    for (const auto& [answer, fields] : requests)
-        answer.send(reset_response(status, done ? "" : done.error().message, fields));
+    for (const auto scope : {ResetScope::messages, ResetScope::everything}) {
+        if (std::ranges::find(requests, scope, &Waiting::scope) == requests.end()) continue;
+        const auto done = reset(scope);
+        const int status = done ? 200 : done.error().code == Code::exists ? 409 : 500;
+        for (const auto& [answer, fields, asked] : requests)
+            if (asked == scope)
+                answer.send(reset_response(status, done ? "" : done.error().message, fields));
+    }
 }
 
 }  // namespace cmq::server

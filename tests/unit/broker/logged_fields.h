@@ -64,7 +64,7 @@ inline auto logged(FoundCluster& v) { return std::tie(v.secret); }
 inline auto logged(CreateQueue& v) { return std::tie(v.queue, v.attributes); }
 inline auto logged(SetQueueAttributes& v) { return std::tie(v.queue, v.attributes, v.loss_check); }
 inline auto logged(DeleteQueue& v) { return std::tie(v.queue); }
-inline auto logged(ClearQueue& v) { return std::tie(v.queue, v.resets); }
+inline auto logged(ClearQueue& v) { return std::tie(v.queue, v.resets, v.keeps_settings); }
 inline auto logged(RewindQueue& v) { return std::tie(v.queue, v.to); }
 inline auto logged(Send& v) {
     return std::tie(v.queue, v.delay, v.dedup_id, v.bodies, v.stream, v.properties, v.dedup_by,

@@ -43,13 +43,41 @@ void forget_use(Core& core, Queue& queue) {
     core.store.flush.touch(queue);
     queue.throttle = {};
     queue.attributes.pause = 0;
+    restart_flow(core, queue);
+    if (auto* subscription = core.topics.subscription(queue.id()))
+        core.topics.note(*subscription, "", core.clock);
+}
+
+void forget_labels(const Core& core, Queue& queue) {
     queue.attributes.labels.reset();
     // Only SNS sets this on a topic, together with a label.
     if (core.format >= format_20 && kind_of(queue.space) == Kind::topic)
         queue.attributes.dedup_by_group = false;
-    restart_flow(core, queue);
-    if (auto* subscription = core.topics.subscription(queue.id()))
-        core.topics.note(*subscription, "", core.clock);
+}
+
+/// Removes the labels that record SQS message move tasks, which are not settings.
+void forget_move_tasks(Attributes& attributes) {
+    if (!attributes.labels) return;
+    auto labels = *attributes.labels;
+    std::erase_if(labels, [](const auto& label) {
+        return label.first.starts_with(move_task_label) || label.first == cancelled_move_label;
+    });
+    attributes.labels =
+        labels.empty() ? nullptr : std::make_shared<const Labels>(std::move(labels));
+}
+
+/// Makes the schedules of `queue` as if they had just been added.
+void restart_schedules(Core& core, const Queue& queue) {
+    for (const auto& [id, one] : core.schedules.all()) {
+        if (one.is_foreign || one.view.space != queue.space || one.view.queue != queue.name)
+            continue;
+        auto& schedule = *core.schedules.find(id);
+        core.schedules.change(schedule, Stamp{});
+        schedule.view.last = {};
+        schedule.view.runs = schedule.view.missed = 0;
+        schedule.view.failure.clear();
+        schedule.view.advanced = {};
+    }
 }
 
 /// Drops the messages that wait for room in `queue` under Amazon's rules, so that a later queue of
@@ -329,6 +357,12 @@ Outcome on(Core& core, const Context& context, const ClearQueue& command) {
     clear(core, **reached, context.now);
     purge_under_way(core, **reached);
     if (command.resets) forget_use(core, **reached);
+    if (command.keeps_settings) {
+        forget_move_tasks((*reached)->attributes);
+        restart_schedules(core, **reached);
+    } else if (command.resets) {
+        forget_labels(core, **reached);
+    }
     core.feed(**reached);
     core.reschedule(**reached);
     return Done{};
