@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdlib>
 #include <map>
+#include <utility>
 
 #include <nlohmann/json.hpp>
 
@@ -440,9 +441,23 @@ std::string emulator_of(std::string_view text) {
     return {};
 }
 
+/// Removes the keys that begin with x-, which hold anchors. Aliases are already copies, so a
+/// variable in such a section needs a value only if an alias uses it.
+Yaml without_extensions(Yaml root) {
+    if (root.kind != Yaml::Kind::map) return root;
+    auto keys = std::exchange(root.keys, {});
+    auto items = std::exchange(root.items, {});
+    for (std::size_t at = 0; at < keys.size(); ++at) {
+        if (keys[at].name.starts_with("x-")) continue;
+        root.keys.push_back(std::move(keys[at]));
+        root.items.push_back(std::move(items[at]));
+    }
+    return root;
+}
+
 Result<Description> parse_description(const std::string& text, const std::filesystem::path& file,
                                       const Pairs& variables, std::ostream& err) {
-    auto root = CMQ_TRY(config::parse_yaml(text, file.string()));
+    auto root = without_extensions(CMQ_TRY(config::parse_yaml(text, file.string())));
     const config::VariableValues values(variables.rbegin(), variables.rend());  // the last counts
     root = CMQ_TRY(config::with_variables(std::move(root), values, file.string(), err));
     return DescriptionReader(file.string()).read(root);

@@ -47,6 +47,43 @@ queues:
         assert [shown[key] for key in ("visibility_timeout", "retention", "delay")] == wanted, name
 
 
+def test_keys_that_begin_with_x_hold_anchors(cmq):
+    apply(cmq, """\
+x-usual: &usual
+  visibility_timeout: 60s
+queues:
+  mail: *usual
+  bills: {<<: *usual, retention: 1d}
+""")
+    mail, bills = (cmq.json("queue", "show", name) for name in ("mail", "bills"))
+    assert (mail["visibility_timeout"], bills["visibility_timeout"], bills["retention"]) == (60, 60, 86400)
+    assert mail["retention"] != 86400
+
+
+def test_only_the_aliases_of_an_x_key_need_variables(cmq):
+    text = """\
+x-unused: {url: "${UNSET}", tag: "a, b", queues: {ignored: {}}}
+x-used: &used ["${WORD}", "${TMPDIR:-/tmp}"]
+queues: {x-ray: {messages: *used}}
+x-:
+"""
+    assert apply(cmq, text, "--var", "WORD=hello").stderr == ""
+    assert bodies(cmq, "x-ray") == ["hello", "${TMPDIR:-/tmp}"]
+    assert "ignored" not in cmq("queue", "list", "-o", "plain").split()
+    assert "WORD" in apply(cmq, text, "--var", "OTHER=1", status=2).stderr
+
+
+@pytest.mark.parametrize("text", ["X-a: 1", "x_a: 1", "queues: {bad: {x-a: 1}}", "- x-a: 1"])
+def test_other_unknown_keys_are_refused(cmq, text):
+    apply(cmq, text, status=2)
+
+
+def test_a_file_with_only_x_keys_prunes_nothing(cmq):
+    apply(cmq, "queues: {kept: {}}")
+    apply(cmq, "x-queues: {kept: {}}", "--prune", "--yes", status=2)
+    assert "kept" in cmq("queue", "list", "-o", "plain").split()
+
+
 def test_files_as_pyyaml_writes_them(cmq):
     apply(cmq, """\
 queues:
