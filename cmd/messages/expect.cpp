@@ -40,11 +40,19 @@ Status take_condition(Expectation& expectation, const std::string& text) {
     return {};
 }
 
+Status refuse_wildcard(const std::string& pointer) {
+    if (!expect::has_wildcard(pointer)) return {};
+    return fail(Code::invalid, in_quotes(pointer) +
+                                   " has a *, which stands for several values; name one value of "
+                                   "each message, as in /items/0/id");
+}
+
 Status take_pointer(std::string Expectation::*member, Expectation& expectation,
                     const std::string& text) {
     if (!text.starts_with('/') || !expect::is_pointer(text))
         return fail(Code::invalid,
                     in_quotes(text) + " is not a JSON pointer; the value \"seq\" is /seq");
+    CMQ_TRY(refuse_wildcard(text));
     expectation.*member = text;
     return {};
 }
@@ -53,7 +61,16 @@ Status take_unique(Expectation& expectation, const std::string& text) {
     if (text != "body" && (!text.starts_with('/') || !expect::is_pointer(text)))
         return fail(Code::invalid,
                     in_quotes(text) + " is neither a JSON pointer, such as /id, nor the word body");
+    CMQ_TRY(refuse_wildcard(text));
     expectation.unique_by = text;
+    return {};
+}
+
+Status take_check(Expectation& expectation, const std::string& text) {
+    if (trimmed(text).empty()) return fail(Code::invalid, "the command is empty");
+    if (text.find('\0') != std::string::npos)
+        return fail(Code::invalid, "a command cannot contain a NUL byte");
+    expectation.check = text;
     return {};
 }
 
@@ -104,6 +121,7 @@ const std::map<std::string, Assign>& fields() {
         {"order_by", to_pointer(&Expectation::order_by)},
         {"order_per", to_pointer(&Expectation::order_per)},
         {"unique_by", take_unique},
+        {"check", take_check},
         {"ends_empty", to(&Expectation::ends_empty)},
         {"none", to(&Expectation::is_none)},
         {"no_extra", to(&Expectation::no_extra)},
@@ -115,6 +133,9 @@ const std::map<std::string, Assign>& fields() {
 
 Status take_expectation_field(Expectation& expectation, const std::string& name,
                               const config::Yaml& value) {
+    if (name == "check" && value.spelling.follows_exclamation_mark)
+        return fail(Code::invalid,
+                    "YAML drops the !, so the command is not negated; put quotes around both");
     if (name != "match" || value.spelling.style != config::Spelling::Style::block)
         return fields().at(name)(expectation, value.line());
     expectation.conditions.push_back(CMQ_TRY(expect::Condition::parse_block(value.text)));
@@ -140,6 +161,9 @@ Status check_place(Expectation& expectation) {
         return fail(Code::invalid, "none and unique values cannot both be expected");
     if (expectation.is_none && !expectation.order_by.empty())
         return fail(Code::invalid, "none and an order cannot both be expected");
+    if (expectation.has_check() && expectation.wanted() == 0)
+        return fail(Code::invalid,
+                    "a check needs messages, so it cannot be combined with none or a count of 0");
     if (!expectation.order_per.empty() && expectation.order_by.empty())
         return fail(Code::invalid, "--order-per needs --order-by, or order_by in a file");
     if (!expectation.order_per.empty() && expectation.order_per == expectation.order_by)
@@ -149,7 +173,7 @@ Status check_place(Expectation& expectation) {
     if (expectation.exactly == 0 && !expectation.no_extra) expectation.is_none = true;
     if (!expectation.ends_empty) return {};
     if (!expectation.topic.empty()) return fail(Code::invalid, "only a queue can end empty");
-    if (!expectation.count && !expectation.has_limit() && expectation.conditions.empty() &&
+    if (!expectation.count && !expectation.needs_all() && expectation.conditions.empty() &&
         expectation.order_by.empty() && expectation.unique_by.empty())
         expectation.count = 0;
     return {};
@@ -271,8 +295,8 @@ struct Expect final : Command {
     fs::path file, ready_file, junit;
 
     static void describe_headings(Arguments& arguments) {
-        arguments.heading("Expected messages",
-                          {"--count", "--exactly", "--match", "--none", "--no-extra", "--consume"});
+        arguments.heading("Expected messages", {"--count", "--exactly", "--match", "--check",
+                                                "--none", "--no-extra", "--consume"});
         arguments.heading("Order and duplicates", {"--order-by", "--order-per", "--unique-by"});
         arguments.heading("Topics", {"--topic", "--tag", "--binding-key"});
         arguments.heading("Time", {"--within", "--settle", "--advance", "--ignore"});
@@ -290,8 +314,12 @@ struct Expect final : Command {
             "expectation is not met, it reports what arrived instead and exits with 11. If "
             "messages were missed, it exits with 12; see cmq-testing(7).");
         arguments.about(
-            "On a development broker, --exactly, --none and --no-extra then wait until the broker "
-            "is idle, and fail if it is still busy after another --within.");
+            "On a development broker, --exactly, --none, --no-extra and --check then wait until "
+            "the broker is idle, and fail if it is still busy after another --within.");
+        arguments.about(
+            "The shell command of --check runs once, after all watching. It gets every matching "
+            "message on its standard input, in the format of cmq export, and must read from it and "
+            "exit with 0. Where there is no wait for an idle broker, --check needs --settle.");
         arguments.about(
             "With --topic, the command watches messages published from now on. A program after -- "
             "runs once watching has started, and --within counts from its exit; if the program "
@@ -303,6 +331,10 @@ struct Expect final : Command {
             "for a regular expression ('/name ~ ^A', '~ ^order'). After a pointer, a pattern in "
             "double quotes is read as a JSON string. A message that lacks the value matches no "
             "comparison. With the != operator, such a message still makes --none fail.");
+        arguments.about(
+            "In a pointer, * stands for any element or member: '/items/*/qty < 0' holds if one "
+            "item has a negative quantity. If messages arrive, and none has the pointer of a "
+            "condition of --none, the command warns.");
         arguments.about(
             "The operators <, <=, > and >= compare two numbers or two texts ('/total > 100'); a "
             "value of another type does not match, but makes --none fail. '/coupon exists' and "
@@ -345,6 +377,11 @@ struct Expect final : Command {
             .option("--match", conditions,
                     "count only matching messages; repeat to require several conditions")
             .placeholder("CONDITION");
+        arguments
+            .option("--check", given.check,
+                    "require that this shell command accepts the matching messages")
+            .placeholder("COMMAND")
+            .assign = std::bind_front(take_check, std::ref(given));
         describe_comparisons(arguments);
         arguments.flag("--no-extra", given.no_extra,
                        "require exactly --count matching messages and no others");
@@ -415,12 +452,14 @@ struct Expect final : Command {
         if (fs::is_regular_file(ready_file, none))
             CMQ_TRY(store::system_files()->remove(ready_file));
         auto client = CMQ_TRY(context.connect());
+        const bool has_children = !program.empty() || has_checks(all);
         const Interrupt interrupt([&client] { client.cancel(); }, -1,
-                                  program.empty() ? std::function<void()>() : kill_children);
+                                  has_children ? kill_children : std::function<void()>());
         Expecting expecting(client, interrupt, context.err, warnings, all,
                             consumes ? Expecting::Mode::consume : Expecting::Mode::observe,
                             strictness);
-        auto done = check(context, client, interrupt, all, expecting, warnings);
+        auto done = expecting.require_settling();
+        if (done) done = check(context, client, interrupt, all, expecting, warnings);
         if (const auto closed = expecting.close(); done && !closed)
             context.err << "cmq: " << closed.error().message << '\n';
         return done;
@@ -445,8 +484,8 @@ private:
         if (strictness.ignored.empty() || std::ranges::any_of(all, &Expectation::awaits_idle))
             return {};
         return fail(Code::invalid,
-                    "--ignore and its key in a file need --strict, or else --exactly, --none or "
-                    "--no-extra with a --within above 0s and no --advance");
+                    "--ignore and its key in a file need --strict, or else --exactly, --none, "
+                    "--no-extra or --check with a --within above 0s and no --advance");
     }
 
     void describe_strictness(Arguments& arguments) {
@@ -512,10 +551,15 @@ private:
                !given.bindings.empty() || given.count || given.exactly || !conditions.empty() ||
                !given.order_by.empty() || !given.order_per.empty() || given.is_none ||
                given.no_extra || given.within != usual.within || given.settle != usual.settle ||
-               given.advance != usual.advance || !given.unique_by.empty() || given.ends_empty;
+               given.advance != usual.advance || !given.unique_by.empty() || given.ends_empty ||
+               given.has_check();
     }
 
-    /// With --consume nothing is "ok" before its messages are deleted.
+    static bool has_checks(const std::vector<Expectation>& all) {
+        return std::ranges::any_of(all, &Expectation::has_check);
+    }
+
+    /// Nothing is "ok" before the commands of --check have run, and --consume has deleted.
     Status check(Context& context, client::Client& client, const Interrupt& interrupt,
                  const std::vector<Expectation>& all, Expecting& expecting,
                  Warnings& warnings) const {
@@ -544,7 +588,7 @@ private:
                 break;
             }
             results.push_back(std::move(result));
-            if (!consumes) tell_results();
+            if (!consumes && !has_checks(all)) tell_results();
         }
         auto rest = expecting.check_rest();
         if (rest && flow && !interrupt.happened()) {
@@ -554,6 +598,7 @@ private:
         }
         if (done && !interrupt.happened())
             for (const auto& doubt : expecting.doubts()) warnings.add(doubt);
+        CMQ_TRY(run_checks(context, interrupt, all, expecting, results));
         const auto warned = failure_of(warnings);
         const bool is_sound = done && ran && (!rest || rest->failure.empty()) && !warned;
         if (consumes && is_sound && !interrupt.happened()) delete_expected(expecting, results);
@@ -577,6 +622,18 @@ private:
         if (failed && !strictness.fails_on_warning)
             failed->failure += "\n     to accept warnings in strict mode, add --no-fail-on-warning";
         return failed;
+    }
+
+    /// Runs the command of each expectation that is met in all other respects.
+    static Status run_checks(const Context& context, const Interrupt& interrupt,
+                             const std::vector<Expectation>& all, Expecting& expecting,
+                             Results& results) {
+        for (std::size_t at = 0; at < results.size() && !interrupt.happened(); ++at) {
+            if (!all[at].has_check() || !results[at] || !results[at]->failure.empty()) continue;
+            const auto deadline = CMQ_TRY(context.client_options()).deadline;
+            results[at] = expecting.run_check(at, *results[at], deadline);
+        }
+        return {};
     }
 
     /// Deletes nothing unless all expectations are met.

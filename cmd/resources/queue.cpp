@@ -23,7 +23,7 @@
 #include "flow/inspect/observing.h"
 #include "flow/inspect/queue_watch.h"
 #include "flow/inspect/selection.h"
-#include "flow/send/outgoing.h"
+#include "flow/send/export_format.h"
 #include "match/condition.h"
 
 namespace cmq::cmd {
@@ -367,20 +367,6 @@ struct QueueConsumers final : Command {
 
 constexpr std::chrono::milliseconds glance{100};  // between two looks into a queue
 
-Record queue_record(const client::PeekedMessage& message, Stamp now) {
-    const auto delay = delay_left(message, now);
-    Record record{{{{"id", "ID", id_width}, message.id},
-                   {{"sequence", ""}, message.sequence},
-                   {{"phase", "PHASE", phase_width},
-                    message.phase == "inflight" ? "in-flight" : message.phase},
-                   {{"enqueued", "ENQUEUED", time_width, true}, message.enqueued},
-                   {{"next_visible", "NEXT VISIBLE", time_width, true}, or_none(message.visible)},
-                   {{"delay", ""}, delay ? Value{*delay} : Value{}},
-                   {{"receives", "RECEIVES"}, message.receives}}};
-    add_properties(record, message);
-    return record;
-}
-
 /// Prints messages without receiving them, and perhaps goes on with those that come later.
 struct Looking : Command {
     using Command::Command;
@@ -429,9 +415,7 @@ protected:
     };
 
     virtual Record record_of(const client::PeekedMessage& message, Stamp now) const {
-        auto record = queue_record(message, now);
-        add_failure(record, message);
-        return record;
+        return peeked_record(message, now);
     }
 
     Result<Seen> look(Context& context, client::Client& client, const Form& form,
@@ -666,9 +650,7 @@ struct Export final : Looking {
         auto client = CMQ_TRY(context.connect());
         const auto details = CMQ_TRY(explain(client, "export", queue, client.queue(queue)));
         const auto deleted = phase == "deleted" || phase == "all" ? details.rewindable : 0;
-        Form form;
-        form.format = Format::ndjson;
-        form.marks_base64 = true;
+        const auto form = export_form();
         const auto seen =
             CMQ_TRY(look(context, client, form, {.looked_at = details.undeleted() + deleted}));
         CMQ_TRY(context.flush());

@@ -36,10 +36,12 @@ std::optional<VariableUse> parse_variable_use(std::string_view text) {
     return {};
 }
 
+bool may_be_script(std::string_view key) { return is_body_key(key) || key == "check"; }
+
 /// Whether the `text` that begins with $ is like ${{ env.A }}, ${A:+b} or $NAME.
 bool is_foreign_variable(std::string_view text, const Spelling& spelling, std::string_view key) {
     if (text.starts_with("${{")) return true;
-    if (is_body_key(key)) return false;
+    if (may_be_script(key)) return false;
     if (text.starts_with("${")) return true;
     return spelling.style != Spelling::Style::quoted && text.size() > 2 &&
            text.substr(1, 2).find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == text.npos;
@@ -94,10 +96,10 @@ private:
         return result += text.substr(copied);
     }
 
-    /// A message may be a script, whose ${TMPDIR:-/tmp} is meant for the shell that runs it.
+    /// A message or a check may be a script, whose ${TMPDIR:-/tmp} is meant for its shell.
     bool replaces(const VariableUse& use, std::string_view key) const {
         if (!values_ || values_->empty()) return false;
-        return use.sign.empty() || !is_body_key(key) || values_->contains(use.name);
+        return use.sign.empty() || !may_be_script(key) || values_->contains(use.name);
     }
 
     /// Shows only the name, because a default or the text around it may be a secret.

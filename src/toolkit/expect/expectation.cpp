@@ -82,12 +82,18 @@ std::string Expectation::text() const {
     if (!order_by.empty()) all += ", in the order of " + order_by;
     if (!order_per.empty()) all += " for each " + order_per;
     if (!unique_by.empty()) all += ", each " + unique_by + " once";
+    if (has_check()) all += ", checked by " + check;
     if (ends_empty) all += ", and nothing left there";
     return all;
 }
 
+Judge::Judge(Expectation expectation) : expectation_(std::move(expectation)) {
+    if (expectation_.is_none) searches_ = PointerSearch::for_each_of(expectation_.conditions);
+}
+
 bool Judge::take(const Arrival& message, Time now) {
     if (!mark_seen(message.number)) return expected_[message.number];
+    for (auto& search : searches_) search.take(message.body);
     int distance = 0;
     bool is_ruled_out = false;
     for (const auto& condition : expectation_.conditions) {
@@ -217,7 +223,7 @@ Judge::Verdict Judge::verdict_so_far() const {
     const bool has_extra = (expectation_.has_limit() && counted_ > expectation_.wanted()) ||
                            (expectation_.no_extra && others_ > 0);
     if (has_extra || !disorder_.empty() || !repeated_.empty()) return Verdict::failed;
-    const bool is_certain = complete_ && !expectation_.has_limit() &&
+    const bool is_certain = complete_ && !expectation_.needs_all() &&
                             expectation_.order_by.empty() && expectation_.unique_by.empty() &&
                             expectation_.settle == Time{0};
     return is_certain ? Verdict::met : Verdict::open;
@@ -247,6 +253,14 @@ std::vector<std::string> Judge::difference() const {
         lines.push_back("nearest: " + nearest_);
     for (auto& line : lines) line = printable(line);  // bodies come from others
     return lines;
+}
+
+std::vector<std::string> Judge::pointer_warnings() const {
+    if (counted_ > 0) return {};  // The expectation has failed anyway.
+    std::vector<std::string> all;
+    for (const auto& search : searches_)
+        if (auto text = search.warning(expectation_.conditions)) all.push_back(*std::move(text));
+    return all;
 }
 
 std::vector<std::string> Judge::samples() const {

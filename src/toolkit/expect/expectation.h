@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "expect/pointer_search.h"
 #include "match/condition.h"
 
 namespace cmq::expect {
@@ -33,14 +34,18 @@ struct Expectation {
     bool has_within = false;  // the user has set `within`
     std::optional<std::uint64_t> exactly{};  // in place of `count`; other messages may arrive, too
     std::string order_per{};  // JSON pointer: `order_by` holds for each of its values separately
+    std::string check{};      // a shell command that gets all matching messages; empty: none
 
     /// Returns how many messages must match.
     std::uint64_t wanted() const { return is_none ? 0 : exactly.value_or(count.value_or(1)); }
     /// Returns whether one more match than `wanted` is a failure.
     bool has_limit() const { return is_none || no_extra || exactly; }
+    bool has_check() const { return !check.empty(); }
+    /// Returns whether a match beyond `wanted` must not be missed.
+    bool needs_all() const { return has_limit() || has_check(); }
     /// Returns whether, outside strict mode, a pass must be followed by a wait for an idle broker.
     /// `advance` includes such a wait, and a `within` of 0 asks only about the present.
-    bool awaits_idle() const { return has_limit() && advance.count() == 0 && within.count() > 0; }
+    bool awaits_idle() const { return needs_all() && advance.count() == 0 && within.count() > 0; }
     std::string text() const;  // `3 messages in "orders" where /type == "paid"`
 };
 
@@ -58,7 +63,7 @@ public:
     enum class Verdict { open, met, failed };
     using Time = std::chrono::milliseconds;  // since the beginning
 
-    explicit Judge(Expectation expectation) : expectation_(std::move(expectation)) {}
+    explicit Judge(Expectation expectation);
 
     /// Takes a message; one that was taken before changes nothing. Returns whether it is one of the
     /// `count` that are expected.
@@ -80,6 +85,8 @@ public:
     std::vector<std::string> samples() const;
     /// Warnings about what the payload of an SNS envelope would have decided otherwise.
     const std::set<std::string>& envelope_warnings() const { return envelope_warnings_; }
+    /// Returns warnings about conditions of `is_none` whose pointer no message had.
+    std::vector<std::string> pointer_warnings() const;
 
 private:
     Verdict judge(Time now) const;
@@ -107,6 +114,7 @@ private:
     std::string repeated_;            // the first message whose value is not unique; empty: none
     std::set<std::string> payloads_;  // of the envelopes so far, if whole bodies must be unique
     std::set<std::string> envelope_warnings_;
+    std::vector<PointerSearch> searches_;
     Verdict verdict_ = Verdict::open;
 };
 

@@ -97,10 +97,27 @@ bool Expecting::can_await_idle() {
     if (!client_.admin().is_development().value_or(false)) return false;
     const auto activity = client_.admin().activity();
     if (activity || activity.error().code != Code::forbidden) return true;
-    warnings_.add(
-        "a message may still be on its way: only an operator key can wait for the broker to be "
-        "idle");
+    const auto has_limit = [](const testing::Entry& one) { return one.expectation.has_limit(); };
+    if (std::ranges::any_of(record_.entries, has_limit))
+        warnings_.add(
+            "a message may still be on its way: only an operator key can wait for the broker to be "
+            "idle");
     return false;
+}
+
+Status Expecting::require_settling() const {
+    if (record_.settings.is_strict) return {};
+    for (const auto& entry : record_.entries) {
+        const auto& one = entry.expectation;
+        const bool waits = one.settle.count() > 0 || one.advance.count() > 0 ||
+                           (record_.awaits_idle && one.awaits_idle());
+        if (entry.health && one.has_check() && !waits)
+            return fail(Code::invalid,
+                        "the check could miss late messages: add --settle, or settle in a file, to "
+                        "say how long to keep watching. Waiting for an idle broker instead needs a "
+                        "development broker, an operator key and a --within above 0s");
+    }
+    return {};
 }
 
 testing::Time Expecting::now() const {
@@ -164,10 +181,15 @@ bool Expecting::is_counting(const Source& source) const {
     return !source.is_cut && std::ranges::any_of(source.cases, counts);
 }
 
-void Expecting::poll() {
+/// Renews what would lapse: the hold of the clock, and the temporary subscriptions.
+void Expecting::keep_alive() {
     renew_hold();
     for (auto& one : cases_)
         if (one.live) one.live->renew(client_);
+}
+
+void Expecting::poll() {
+    keep_alive();
     for (auto& [queue, source] : sources_) {
         const bool may_retry = !source.health && !source.watch.is_started();
         if (!source.health && !may_retry) continue;
@@ -232,16 +254,22 @@ void Expecting::dispatch(Source& source, const client::PeekedMessage& message,
             if (entry.is_counting()) entry.judge.count_surplus(arrival);
             continue;
         }
-        if (message.phase == "damaged" && !expectation.conditions.empty()) {
-            if (expectation.has_limit())
+        if (message.phase == "damaged" &&
+            (!expectation.conditions.empty() || expectation.has_check())) {
+            if (expectation.needs_all())
                 entry.health = fail(Code::corrupt, "no node can read the body of message " +
                                                        message.id + ", which may match");
             continue;
         }
+        const auto matches = [&] {
+            return expect::fulfils(arrival.body, expectation.conditions, arrival.attributes,
+                                   arrival.origin);
+        };
+        // The check gets a message before it is deferred, to keep the order of arrival.
+        if (expectation.has_check() && matches())
+            entry.health = one.command.add(arrival.number, message, client_.broker_time());
         const bool consumes = mode_ == Mode::consume && !one.live;
-        if (consumes && is_busy && entry.judge.needs_more() &&
-            expect::fulfils(arrival.body, expectation.conditions, arrival.attributes,
-                            arrival.origin))
+        if (consumes && is_busy && entry.judge.needs_more() && matches())
             return source.deferred.push_back({message, index});
         if (!record_.add_arrival(index, message, arrival, time)) continue;
         if (message.phase == "delayed") one.delayed.insert(message.sequence);
@@ -420,6 +448,23 @@ std::vector<std::string> Expecting::doubts() {
         }
     for (auto& text : testing::doubts_of(record_)) all.push_back(std::move(text));
     return all;
+}
+
+Result<expect::Outcome> Expecting::run_check(
+    std::size_t index, expect::Outcome met,
+    std::optional<std::chrono::steady_clock::time_point> deadline) {
+    const auto& entry = record_.entries[index];
+    CMQ_TRY(health_of(entry));  // Messages may have been missed since the verdict.
+    const auto began = now();
+    const auto goes_on = [&] {
+        keep_alive();
+        return !interrupt_.wait_for({}) &&
+               (!deadline || std::chrono::steady_clock::now() < *deadline);
+    };
+    const auto failure = CMQ_TRY(cases_[index].command.run(entry.expectation.check, goes_on));
+    met.took += now() - began;
+    if (!failure.empty()) met.failure = testing::headline_of(entry.expectation) + failure;
+    return met;
 }
 
 Status Expecting::consume(std::size_t index) {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "cli/interrupt.h"
+#include "expect/check_command.h"
 #include "expect/expectation.h"
 #include "expect/findings.h"
 #include "flow/inspect/queue_watch.h"
@@ -51,6 +52,8 @@ public:
               testing::Settings settings);
 
     bool watches_any() const;
+    /// Fails with `invalid` if a --check could not tell when its messages are complete.
+    Status require_settling() const;
     /// Reads new messages from the watched queues. Call it often, except while `check` is running.
     void poll();
     /// Waits for the verdict on the expectation with this index; call it for each in turn.
@@ -61,6 +64,11 @@ public:
     std::optional<expect::Outcome> check_rest();
     /// After the last `check`: returns warnings about assertions that may have passed wrongly.
     std::vector<std::string> doubts();
+    /// After `doubts`: runs the --check of assertion `index`, which is `met` in all other respects,
+    /// and returns its final outcome. The command is stopped at `deadline`, or by a signal.
+    Result<expect::Outcome> run_check(
+        std::size_t index, expect::Outcome met,
+        std::optional<std::chrono::steady_clock::time_point> deadline);
     /// Deletes the messages that satisfied assertion `index`. Fails with `exists` if one remains.
     Status consume(std::size_t index);
     /// Stops watching the queues and deletes the temporary subscriptions. Fails if one remains.
@@ -74,6 +82,7 @@ private:
         /// Sequence numbers of the messages that --consume will delete, by unique message key.
         std::map<std::string, std::uint64_t> claimed;
         std::set<std::uint64_t> delayed;  // sequence numbers of matching but delayed messages
+        CheckCommand command;
     };
     /// A matching message that --consume cannot delete yet, because it is in flight or delayed.
     struct Deferred {
@@ -100,6 +109,7 @@ private:
     bool can_await_idle();
     Status start_hold();
     void renew_hold();
+    void keep_alive();
     Result<testing::Observation> observe();
     Status add_schedules(testing::Observation& seen);
     Result<bool> has_unscheduled(const std::string& queue, Scheduled& known);

@@ -145,6 +145,11 @@ std::string name_of(const expect::Expectation& expectation) {
     return printable(expectation.name.empty() ? expectation.text() : expectation.name);
 }
 
+std::string headline_of(const expect::Expectation& expectation) {
+    return printable((expectation.name.empty() ? "" : expectation.name + ": ") + "expected " +
+                     expectation.text());
+}
+
 std::string describe_steps(const Turn& turn) {
     return "advanced the clock by " + rounded_duration(turn.advanced) + " of " +
            format_duration(turn.advance);
@@ -188,9 +193,7 @@ std::string describe_failure(Record& record, std::size_t index, const std::strin
     const auto& entry = record.entries[index];
     const auto& expectation = entry.expectation;
     const auto& turn = record.turn;
-    auto text = expectation.name.empty() ? "" : printable(expectation.name) + ": ";
-    text += "expected " + printable(expectation.text()) + ", within " +
-            format_duration(expectation.within);
+    auto text = headline_of(expectation) + ", within " + format_duration(expectation.within);
     if (turn.entry || !entry.judge.is_met_at_end())  // Otherwise only `ends_empty` has failed.
         for (const auto& lines : {entry.judge.difference(), entry.judge.samples()})
             for (const auto& line : lines) text += "\n     " + line;
@@ -242,6 +245,8 @@ std::string failure_of_rest(Record& record) {
 std::vector<std::string> doubts_of(const Record& record) {
     std::vector<std::string> all;
     for (const auto& one : record.entries) {
+        for (const auto& text : one.judge.pointer_warnings())
+            all.push_back(name_of(one.expectation) + ": " + text);
         if (!record.settings.is_strict) {
             if (one.listens_to_end && one.has_failed())
                 all.push_back(name_of(one.expectation) +

@@ -16,6 +16,8 @@ namespace cmq::cmd::testing {
 inline constexpr auto rest_name = "nothing is dropped, refused or left over";
 
 std::string name_of(const expect::Expectation& expectation);
+/// Returns the start of a failure text: the expectation's name, and what was expected.
+std::string headline_of(const expect::Expectation& expectation);
 
 bool is_met(const Record& record, std::size_t index);
 /// Returns the report line for a passed check that found more messages than required; else empty.

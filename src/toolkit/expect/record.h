@@ -133,7 +133,7 @@ struct Record {
     /// Sets of queues. `ignored`: not checked. `named`: checked, and messages may remain in them.
     /// `ending_empty`: checked, and must be empty at the end.
     std::set<std::string> ignored, named, ending_empty;
-    /// Assertions that forbid messages wait for an idle broker, even without --strict or `advance`.
+    /// Assertions that need all messages wait for an idle broker, without --strict or `advance`.
     bool awaits_idle = false;
     Time advanced{0};  // how far this run has moved the broker's clock
     Turn turn;

@@ -6,7 +6,8 @@
 // By default, expectations are checked one by one. While the broker is idle, the test advances the
 // broker's clock to the next timer, within the `advance` limit. Leases do not expire when it does
 // so. The check then ends once the expectation is met or `within` has passed. If a further message
-// would break it, a development broker must also become idle, within another `within`.
+// would break it, or it has a --check, a development broker must also become idle, within another
+// `within`.
 //
 // With --strict, all are checked at once, and the clock stands still unless the test advances it.
 // That may expire a lease that nobody renewed for --lease-grace, unless `cmq receive` is still

@@ -25,12 +25,19 @@ async function record(number) {
     }
 }
 
-async function bill(customer, order) {
+function invoiceFor(order) {
+    const has = (name) => order.customer === "bob" && bug === name;
+    const items = [{ qty: 3, price: 5 }, { qty: has("negative-quantity") ? -2 : 2, price: 4 }];
+    const total = items.reduce((sum, { qty, price }) => sum + qty * price, has("wrong-total") ? 1 : 0);
+    return JSON.stringify({ ...order, currency: has("no-currency") ? undefined : "EUR", items, total });
+}
+
+async function bill(customer, invoice) {
     if (customer === "bob" && bug.startsWith("drops")) return;
-    if (customer === "bob" && bug === "reorders") held.push(order);
-    else if (customer === "eve" && bug.endsWith("doubles")) await send("invoices", order, order);
-    else if (customer === "eve" && bug === "wrong-queue") await send("refunds", order);
-    else await send("invoices", order, ...held);
+    if (customer === "bob" && bug === "reorders") held.push(invoice);
+    else if (customer === "eve" && bug.endsWith("doubles")) await send("invoices", invoice, invoice);
+    else if (customer === "eve" && bug === "wrong-queue") await send("refunds", invoice);
+    else await send("invoices", invoice, ...held);
 }
 
 async function handleMessage(message) {
@@ -38,7 +45,7 @@ async function handleMessage(message) {
     const isFirst = message.Attributes.ApproximateReceiveCount === "1";
     if ((customer === "bob" && isFirst) || bug === "starts-late-and-fails") throw new Error(`cannot charge ${customer}`);
     await record(number);
-    await bill(customer, message.Body);
+    await bill(customer, invoiceFor({ customer, number }));
     if (customer === "eve" && isFirst && bug === "crashes-before-deleting") process.kill(process.pid, "SIGKILL");
     return message;
 }

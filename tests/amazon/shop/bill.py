@@ -27,18 +27,26 @@ def record(number):
         entries = [entry for entry in entries if entry["Id"] in failed]
 
 
-def bill(customer, order):
+def invoice_for(order):
+    bug = BUG if order["customer"] == "bob" else None
+    items = [{"qty": 3, "price": 5}, {"qty": -2 if bug == "negative-quantity" else 2, "price": 4}]
+    total = sum(item["qty"] * item["price"] for item in items) + (bug == "wrong-total")
+    currency = {} if bug == "no-currency" else {"currency": "EUR"}
+    return json.dumps({**order, **currency, "items": items, "total": total})
+
+
+def bill(customer, invoice):
     match BUG, customer:
         case "drops" | "drops-and-doubles", "bob":
             pass
         case "doubles" | "drops-and-doubles", "eve":
-            send("invoices", order, order)
+            send("invoices", invoice, invoice)
         case "reorders", "bob":
-            held.append(order)
+            held.append(invoice)
         case "wrong-queue", "eve":
-            send("refunds", order)
+            send("refunds", invoice)
         case _:
-            send("invoices", order, *held)
+            send("invoices", invoice, *held)
 
 
 def handle(message):
@@ -49,7 +57,7 @@ def handle(message):
         message.change_visibility(VisibilityTimeout=120 * attempt)
         return
     record(json.loads(message.body)["number"])
-    bill(customer, message.body)
+    bill(customer, invoice_for(json.loads(message.body)))
     if (BUG, customer, attempt) == ("crashes-before-deleting", "eve", 1):
         signal.raise_signal(signal.SIGKILL)
     if BUG != "never-deletes":

@@ -26,13 +26,21 @@ case $BUG:$customer:$CMQ_MESSAGE_RECEIVES in
     swaps-steps:bob:*) record 2 1 ;;
     *) record 1 2 ;;
 esac
+currency='"currency":"EUR",' quantity=2 error=0
+case $BUG:$customer in
+    negative-quantity:bob) quantity=-2 ;;
+    no-currency:bob) currency= ;;
+    wrong-total:bob) error=1 ;;
+esac
+invoice=$(printf '%s,%s"items":[{"qty":3,"price":5},{"qty":%s,"price":4}],"total":%s}' \
+    "${order%?}" "$currency" "$quantity" "$((15 + 4 * quantity + error))")
 case $BUG:$customer:$CMQ_MESSAGE_RECEIVES in
     drops:bob:* | drops-and-doubles:bob:*) ;;
-    doubles:eve:* | drops-and-doubles:eve:*) cmq send invoices "$order"; cmq send invoices "$order" ;;
-    reorders:bob:*) echo "$order" > held ;;
-    reorders:eve:*) cmq send invoices "$order"; cmq send invoices "$(cat held)" ;;
-    wrong-queue:eve:*) cmq send refunds "$order" ;;
-    *) cmq send invoices "$order" ;;
+    doubles:eve:* | drops-and-doubles:eve:*) cmq send invoices "$invoice"; cmq send invoices "$invoice" ;;
+    reorders:bob:*) echo "$invoice" > held ;;
+    reorders:eve:*) cmq send invoices "$invoice"; cmq send invoices "$(cat held)" ;;
+    wrong-queue:eve:*) cmq send refunds "$invoice" ;;
+    *) cmq send invoices "$invoice" ;;
 esac
 case $BUG:$customer:$CMQ_MESSAGE_RECEIVES in
     never-deletes:*) exit 1 ;;

@@ -7,6 +7,16 @@ expect:
     order_by: /number
     advance: 1h
     within: 30s
+  - name: no quantity is negative
+    queue: invoices
+    none: true
+    match: /items/*/qty < 0
+  - name: each invoice fits the schema
+    queue: invoices
+    check: '"$PYTHON" "$EXAMPLES/check_schema.py" "$EXAMPLES/invoice.schema.json"'
+  - name: each total is right
+    queue: invoices
+    check: jq -se 'all(.body | fromjson | .total == ([.items[] | .qty * .price] | add))'
   - name: each order has its two steps, in order
     queue: history
     exactly: 6

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from needs import need_modules, need_npm_packages
-from process import Command
+from needs import need_modules, need_npm_packages, need_tools
+from process import ROOT, Command
 
 HERE = Path(__file__).resolve().parent
 SHOPS = {"receive": ("sh", "bill.sh"), "boto3": (sys.executable, "bill.py"), "sqs-consumer": ("node", "bill.mjs")}
@@ -22,7 +22,7 @@ FAULT = "cmq chaos --fail-entries 1 --action SendMessageBatch"
 
 # The exit status, and patterns that the output must have.
 SOUND = (0, "ok: each order is billed once", "ok: each order has its two steps", "ok: nothing fails",
-         "cannot charge bob")
+         "ok: no quantity", "ok: each invoice fits", "ok: each total", "cannot charge bob")
 BUGS = {
     "drops": (11, "found 2 messages", 'matched: .*"ann"', 'matched: .*"eve"'),
     "doubles": (11, "found 4 messages", "not unique: .*/number is 3"),
@@ -36,6 +36,9 @@ BUGS = {
     "wrong-queue": (11, "found 2 messages", "left over: refunds: 1 message"),
     "ignores-failed": (11, "ok: each order is billed once", "cmq: each order has its two steps", "found 5 messages"),
     "swaps-steps": (11, "ok: each order is billed once", "out of order: .*/step is 1, after 2, where /number is 2"),
+    "negative-quantity": (11, "cmq: no quantity", 'too many: .*"bob"', "ok: each invoice fits", "ok: each total"),
+    "no-currency": (11, "ok: no quantity", "cmq: each invoice fits", "'currency' is a required", "ok: each total"),
+    "wrong-total": (11, "ok: no quantity", "ok: each invoice fits", "cmq: each total", "exited with 1"),
 }
 # Advice, and lines that point at a cause. A report may have each only once, and only for the bugs that it concerns.
 HINTS = {
@@ -51,7 +54,8 @@ HINTS = {
 }
 SLOW = [("receive", "slow")]  # Only `cmq receive` is waited for beyond --lease-grace.
 SAMPLE = [("receive", "drops-and-doubles"), ("boto3", "doubles"), ("boto3", "ignores-failed"),
-          ("receive", "swaps-steps")]
+          ("receive", "swaps-steps"), ("receive", "negative-quantity"), ("boto3", "no-currency"),
+          ("sqs-consumer", "wrong-total")]
 LONG = pytest.mark.long("shop")
 
 pytestmark = pytest.mark.concurrent(at_most=len(SHOPS))
@@ -59,7 +63,8 @@ pytestmark = pytest.mark.concurrent(at_most=len(SHOPS))
 
 def check(shop, bug):
     need_npm_packages()
-    need_modules("boto3")
+    need_modules("boto3", "jsonschema")
+    need_tools("jq")
     program, source = SHOPS[shop]
     # As a supervisor would, this restarts a shop that was killed.
     service = shlex.join([program, str(HERE / source)])
@@ -70,7 +75,7 @@ def check(shop, bug):
         command = [cmq.binary, "with", "--seed", HERE / "shop.yaml", "--service", service, "--",
                    cmq.binary, "expect", "--file", HERE / "shop.test.yaml", "--", "sh", "-c", orders]
         variables = {"PATH": f"{cmq.binary.parent}:{os.environ['PATH']}", "TMPDIR": cmq.home, "BUG": bug,
-                     "AWS_EC2_METADATA_DISABLED": "true"}
+                     "AWS_EC2_METADATA_DISABLED": "true", "PYTHON": sys.executable, "EXAMPLES": ROOT / "man/examples"}
         done = cmq.execute("timeout", "--foreground", "-k", 30, 360, *command, variables=variables,
                            stderr=subprocess.STDOUT, statuses=None, timeout=400)
     status, *patterns = SOUND if bug in ("sound", "slow") else BUGS[bug]

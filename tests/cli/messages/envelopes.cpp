@@ -128,7 +128,9 @@ TEST_SUITE("cli") {
                     " looks at an SNS envelope, and its payload would decide otherwise; write " +
                     one.meant + '\n'));
         }
-        CHECK(pay.is_met_silently({"--none", "--match", "/card == 2"}));
+        const auto alike = pay.expect({"--none", "--match", "/card == 2"}).with_status({0});
+        CHECK_MESSAGE(!has(alike.err, "would decide otherwise"), alike.err);
+        CHECK_MESSAGE(has(alike.err, "/Message/card"), alike.err);  // No envelope has /card.
         CHECK(pay.is_met_silently({"--count", "3", "--match", R"(/Type == "Notification")"}));
     }
 

@@ -33,7 +33,14 @@ ROWS = {
     "topic": ({"topic": "t"}, {"is_silent": True}),
     "tag": ({"topic": "t", "tag": "red"}, {"label": "blue"}),
     "binding_key": ({"topic": "t", "binding_key": "red"}, {"label": "blue"}),
+    "check": ({"check": """jq -se 'all(.body | fromjson | .type == "paid")'"""}, {"type": "open"}),
+    "wildcard": ({"match": "/items/*/qty > 1"}, {"quantity": 1}),
+    "no_wildcard": ({"none": True, "match": "/items/*/qty < 0"}, {"quantity": -1}),
+    "undecided_wildcard": ({"none": True, "match": "/items/*/qty < 0"}, {"quantity": "-1"}),
+    "warning": ({"none": True, "match": "/items/*/qty < 0", "fail_on_warning": True}, {"field": "quantity"}),
 }
+# These are forms of `match`, and no options of their own.
+FORMS = {"wildcard", "no_wildcard", "undecided_wildcard", "warning"}
 # These change how the command runs or reports, not what it expects.
 NO_CONDITIONS = {"strict", "ignore", "quiet_period", "lease_grace", "consume", "fail_on_warning", "no_fail_on_warning",
                  "file", "var", "ready_file", "junit"}
@@ -41,7 +48,7 @@ NO_CONDITIONS = {"strict", "ignore", "quiet_period", "lease_grace", "consume", "
 UNRELATED = [{"tag", "binding_key"}, {"none", "within"}, {"none", "topic"}, {"none", "match"}, {"none", "tag"},
              {"none", "binding_key"}, {"none", "ends_empty"},
              *({"advance", row} for row in ("topic", "tag", "binding_key"))]
-PAIRED = [row for row in ROWS if row != "order_per"]  # That only refines order_by.
+PAIRED = [row for row in ROWS if row not in {"order_per", *FORMS}]  # order_per only refines order_by.
 CASES = [(row,) for row in ROWS] + [pair for pair in itertools.combinations(PAIRED, 2) if set(pair) not in UNRELATED]
 MODES = {"options-plain": (False, False), "options-strict": (False, True),
          "file-plain": (True, False), "file-strict": (True, True)}
@@ -61,14 +68,15 @@ def keys_of(rows):
 
 def is_refused(keys, is_strict):
     return bool("ends_empty" in keys and ("topic" in keys or not is_strict) or {"count", "exactly"} <= set(keys) or
-                "none" in keys and set(keys) & {"count", "exactly", "order_by", "unique_by"})
+                "none" in keys and set(keys) & {"count", "exactly", "order_by", "unique_by", "check"})
 
 
 def script_of(keys, numbers=(1, 2, 3), type="paid", extra=False, repeats_id=False, is_silent=None, is_drained=True,
-              late_extra=False, minutes=50, label="red"):
+              late_extra=False, minutes=50, label="red", field="qty", quantity=2):
     """Returns the program under test."""
     def bodies(*numbers):
-        return [json.dumps({"seq": number, "id": number % 2 if repeats_id else number, "type": type})
+        items = [{field: 1}, {field: quantity}]
+        return [json.dumps({"seq": number, "id": number % 2 if repeats_id else number, "type": type, "items": items})
                 for number in numbers]
 
     def sending(*numbers):
@@ -81,7 +89,7 @@ def script_of(keys, numbers=(1, 2, 3), type="paid", extra=False, repeats_id=Fals
     if "advance" in keys and not is_silent:
         steps += [f"$CMQ schedule add s{at} --every {minutes + at}m --to q {shlex.quote(body)}"
                   for at, body in enumerate(bodies(*numbers, *[4] * extra))]
-    elif not ("none" in keys if is_silent is None else is_silent):
+    elif not ("none" in keys and "match" not in keys if is_silent is None else is_silent):
         steps.append(sending(*numbers, *[4] * extra))
     if "ends_empty" in keys and is_drained:
         steps.append("{ $CMQ receive q --follow --timeout 1m & echo $! > worker; }")
@@ -103,6 +111,8 @@ def status_of(cmq, keys, in_file, is_strict, **changes):
         keys = {**keys, "within": "500ms" if changes else "1m"}  # Here it also limits the steps of the clock.
     if "ends_empty" in keys and not changes:
         keys = {**keys, "within": "1m"}  # The worker has to start first.
+    keys = dict(keys)
+    fails_on_warning = keys.pop("fail_on_warning", False)
     if in_file:
         (cmq.home / "expected.yaml").write_text(json.dumps([keys]))
         words = ["--file", "expected.yaml"]
@@ -110,7 +120,9 @@ def status_of(cmq, keys, in_file, is_strict, **changes):
         words = [value if key == "queue" else f"--{key.replace('_', '-')}" + ("" if value is True else f"={value}")
                  for key, value in keys.items()]
     if is_strict:
-        words += ["--strict", "--quiet-period=20ms", "--no-fail-on-warning", "--ignore=t.kept"]
+        words += ["--strict", "--quiet-period=20ms", "--ignore=t.kept"]
+    if fails_on_warning != is_strict:  # Otherwise it is the default.
+        words.append("--fail-on-warning" if fails_on_warning else "--no-fail-on-warning")
     done = cmq.run("expect", *words, "--", "sh", "-c", script_of(keys, **changes), variables={"CMQ": cmq.binary},
                    statuses=None)
     cmq.execute("sh", "-c", "[ ! -e worker ] || { kill -9 $(cat worker); rm worker; }")
@@ -157,7 +169,7 @@ def test_every_option_has_a_row(cmq):
     def options_of(*command):
         return {name.replace("-", "_") for name in re.findall(r"(?m)^ +(?:-\w, )?--([a-z-]+)", cmq(*command, "--help"))}
 
-    assert options_of("expect") - options_of("queue", "show") - NO_CONDITIONS == set(ROWS)
+    assert options_of("expect") - options_of("queue", "show") - NO_CONDITIONS == set(ROWS) - FORMS
 
 
 @pytest.mark.parametrize("action, status", [("SendMessage", MET), ("PublishMessage", UNMET)])

@@ -402,7 +402,7 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
         CMQ_TRY(watchdog->start(mark));
     }
     ChildInput input;
-    if (!options.shares_input) input = CMQ_TRY(readable(options.input));
+    if (!options.shares_input && !options.input_pipe) input = CMQ_TRY(readable(options.input));
     PipeEnds output, errors;
     if (options.on_output) output = CMQ_TRY(open_pipe());
     if (options.on_errors) errors = CMQ_TRY(open_pipe());
@@ -413,7 +413,8 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
         // A watchdog needs the program alive, to find descendants that lack the mark.
         if (!watchdog) ::prctl(PR_SET_PDEATHSIG, static_cast<unsigned long>(SIGKILL));
         if (watchdog && !watchdog->enrol()) return false;
-        return ::getppid() == parent && redirect(input.file, STDIN_FILENO) &&
+        return ::getppid() == parent &&
+               redirect(options.input_pipe ? *options.input_pipe : input.file, STDIN_FILENO) &&
                redirect(output.writing, STDOUT_FILENO) &&
                redirect((options.merges_errors ? output : errors).writing, STDERR_FILENO);
     };

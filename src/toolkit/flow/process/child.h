@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/descriptor.h"
 #include "base/result.h"
 
 namespace cmq::cmd {
@@ -100,6 +101,8 @@ struct ChildOptions {
     /// If we die, even of SIGKILL, a watchdog process kills the program with its descendants.
     /// Otherwise only the program is killed. It costs a second process, and needs /proc.
     bool has_watchdog = false;
+    /// Replaces `input`: the reading end of a pipe that the caller fills while the program runs.
+    const Descriptor* input_pipe = nullptr;
 };
 
 /// Starts a program, with the rules and errors of start_program. SIGCHLD must not be ignored, or
