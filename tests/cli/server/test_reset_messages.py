@@ -54,7 +54,7 @@ orders = queue("orders.fifo", Policy=policy, RedrivePolicy=redrive, KmsMasterKey
 attributes = {"FifoTopic": "true", "FifoThroughputScope": "MessageGroup", "DisplayName": "Shop"}
 topic = sns.create_topic(Name="shop.fifo", Attributes=attributes, Tags=[{"Key": "a", "Value": "b"}])["TopicArn"]
 sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=orders,
-              Attributes={"RawMessageDelivery": "true", "FilterPolicy": '{"kind": [{"exists": false}]}'})
+              Attributes={"RawMessageDelivery": "true", "FilterPolicy": '{"kind": ["order"]}'})
 json.dump(settings(), open("settings.json", "w"))
 """
 
@@ -69,7 +69,8 @@ def test_each_run_starts_alike(run):
     url = sqs.get_queue_url(QueueName="orders.fifo")["QueueUrl"]
     topic = sns.list_topics()["Topics"][0]["TopicArn"]
     for group in "ab":  # The ids of the previous run are forgotten.
-        sns.publish(TopicArn=topic, Message=run + group, MessageGroupId=group, MessageDeduplicationId="same")
+        sns.publish(TopicArn=topic, Message=run + group, MessageGroupId=group, MessageDeduplicationId="same",
+                    MessageAttributes={"kind": {"DataType": "String", "StringValue": "order"}})
     messages = sqs.receive_message(QueueUrl=url, WaitTimeSeconds=20)["Messages"]
     assert [message["Body"] for message in messages] == [run + "a"]  # It stays in flight, and blocks its group.
     sqs.purge_queue(QueueUrl=url.replace("orders", "failed"))  # Amazon allows this once a minute.
@@ -129,7 +130,7 @@ def test_nothing_of_one_test_reaches_the_next(cmq, seeded):
     assert post(seeded.url() + "/_cmq/reset/messages") == (200, True)
     assert [held(cmq, "work"), held(cmq, "jobs"), held(cmq, "theirs", "--namespace", "team")] == [0, 0, 0]
     assert cmq.json("results", "jobs")["tickets"] == []
-    assert not re.search("[1-9]", cmq("trace"))
+    cmq.run("trace", statuses=[4])  # The flow table is empty.
     cmq("send", "work", "new", "--dedup-id", "same")
     cmq("publish", "news", "new")
     assert [cmq("receive", name, "--drain") for name in ("work", "news.all")] == ["new\n"] * 2
