@@ -158,7 +158,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--only-messages --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             fi;;
         'apply')
             case "$before" in
@@ -965,6 +965,7 @@ _cmq() {
                 --count) COMPREPLY=(); return;;
                 --exactly) COMPREPLY=(); return;;
                 --match) COMPREPLY=(); return;;
+                --check) COMPREPLY=(); return;;
                 --order-by) COMPREPLY=(); return;;
                 --order-per) COMPREPLY=(); return;;
                 --unique-by) COMPREPLY=(); return;;
@@ -988,7 +989,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--topic --tag --binding-key --count --exactly --match --order-by --order-per --unique-by --no-extra --none --within --advance --settle --strict --ends-empty --ignore --quiet-period --lease-grace --consume --fail-on-warning --no-fail-on-warning --file --var --ready-file --junit --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--topic --tag --binding-key --count --exactly --match --check --order-by --order-per --unique-by --no-extra --none --within --advance --settle --strict --ends-empty --ignore --quiet-period --lease-grace --consume --fail-on-warning --no-fail-on-warning --file --var --ready-file --junit --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
