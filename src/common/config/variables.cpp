@@ -90,7 +90,8 @@ private:
                 if (!is_escaped) result += CMQ_TRY(look_up(*use, place));
                 copied = at + (is_escaped ? 1 : use->bytes);
             } else if (!is_escaped && (use || is_foreign_variable(rest, spelling, key))) {
-                warn(use, place);
+                // The shell of a check understands ${NAME:-default} itself.
+                if (!use || use->sign.empty() || key != "check") warn(use, place);
             }
         }
         return result += text.substr(copied);
