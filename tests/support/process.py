@@ -24,7 +24,7 @@ class Command(ExitStack):
         super().__init__()
         self.binary = Path(binary).absolute()
         self.home = Path(self.enter_context(tempfile.TemporaryDirectory()))
-        self.environment = {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
+        self.environment = {name: os.environ[name] for name in os.environ if name.endswith("SAN_OPTIONS")}
         self.environment.update(HOME=str(self.home), PATH=os.environ["PATH"], AWS_EC2_METADATA_DISABLED="true",
                                 PYTHONPATH=str(ROOT / "tests/support"), PYTHONDONTWRITEBYTECODE="1")
 
