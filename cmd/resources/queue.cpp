@@ -338,9 +338,10 @@ struct QueueConsumers final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Lists up to 1000 clients that hold a message, wait for one, or were seen in the last "
-            "five minutes. Connections with the same host, key, program and name count as one "
-            "consumer. After a restart or a failover, each consumer reappears with its next "
-            "receive.");
+            "five minutes. A cmq worker that has ended or died is left out after 15 seconds, "
+            "unless it still holds a message. Connections with the same host, key, program and "
+            "name count as one consumer. After a restart or a failover, each consumer reappears "
+            "with its next receive.");
         arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(consumer_columns));
         arguments.connects_to_namespace();
@@ -353,11 +354,18 @@ struct QueueConsumers final : Command {
         const auto list = CMQ_TRY(
             explain(client, "list the consumers of", queue, client.admin().consumers(queue)));
         Table table{"consumers", consumer_columns, {}, consumer_columns.size()};
-        for (const auto& one : list.consumers)
+        std::uint64_t abandoned = 0;
+        for (const auto& one : list.consumers) {
+            if (one.is_gone) abandoned += one.held;
+            if (one.is_gone && one.held == 0) continue;
             table.rows.push_back({or_none(one.label.name), client_address(one.address, form.format),
                                   one.key, or_none(one.label.program), one.held, one.waiting,
                                   one.last_seen});
+        }
         print(context.out, table, form);
+        if (abandoned > 0)
+            context.err << "cmq: workers that are gone hold " << counted(abandoned, "message")
+                        << " until the visibility timeout ends\n";
         if (list.unattributed > 0)
             context.err << "cmq: no holder is known for " << counted(list.unattributed, "message")
                         << " in flight, as after a restart or a failover, or during a push\n";
@@ -690,6 +698,18 @@ std::string feeder_notice(client::Client& client, const std::string& queue) {
     return notice;
 }
 
+/// Returns how many messages a purge would delete, apart from those that are kept for a rewind.
+std::uint64_t purgeable_in(const client::QueueDetails& details) {
+    return details.undeleted() + details.undecided;
+}
+
+/// Says what becomes of the programs that are running when the queue is emptied.
+std::string running_notice(const client::QueueDetails& details) {
+    if (details.in_flight == 0) return {};
+    return " Running programs go on, with " + counted(details.in_flight, "message") +
+           " in flight." + (details.attributes.results ? " Their results are lost." : "");
+}
+
 /// What `delete` and `purge` have in common.
 struct QueueEmptying {
     using Call = Status (client::Client::*)(std::string_view queue);
@@ -705,7 +725,11 @@ struct QueueEmptying {
     Status run(Context& context) const;
 
 private:
-    Status ask(const Context& context, client::Client& client) const;
+    bool is_purge() const { return call == &client::Client::purge_queue; }
+    Status ask(const Context& context, client::Client& client,
+               const client::QueueDetails& details) const;
+    Result<client::QueueDetails> obtain_consent(const Context& context,
+                                                client::Client& client) const;
 };
 
 void QueueEmptying::describe(Arguments& arguments) {
@@ -715,9 +739,8 @@ void QueueEmptying::describe(Arguments& arguments) {
     arguments.connects_to_namespace();
 }
 
-/// The question names the number of messages; a missing queue is an error before any question.
-Status QueueEmptying::ask(const Context& context, client::Client& client) const {
-    const auto details = CMQ_TRY(explain(client, attempt, queue, client.queue(queue)));
+Status QueueEmptying::ask(const Context& context, client::Client& client,
+                          const client::QueueDetails& details) const {
     auto what = counted(details.undeleted(), "message");
     if (details.undecided > 0)
         what += " and " + counted(details.undecided, "undecided transaction");
@@ -725,7 +748,7 @@ Status QueueEmptying::ask(const Context& context, client::Client& client) const 
         what += " and " + counted(details.rewindable, "deleted message") +
                 " that a rewind could restore";
     std::string notice;
-    if (call == &client::Client::delete_queue) {  // A purge keeps the results.
+    if (!is_purge()) {  // A purge keeps the results.
         if (!details.dead_letter_sources.empty())
             notice = " It is the dead-letter queue of " + first_names(details.dead_letter_sources) +
                      ". Change that first, or the deletion may be refused.";
@@ -736,17 +759,41 @@ Status QueueEmptying::ask(const Context& context, client::Client& client) const 
             what += " and the results of " + counted(tickets->size(), "ticket");
         if (!tickets && details.attributes.results) what += " and any results of jobs";
     } else if (details.attributes.results && details.undeleted() > 0) {
-        notice = " Waiting and running jobs of its tickets will fail.";
+        notice = " Waiting jobs of its tickets will fail. A retry also repeats the running ones.";
     }
+    notice += running_notice(details);
     return context.confirm(question + " \"" + queue + "\" with " + what + '?' + notice);
+}
+
+/// Returns the queue as it is after the answer. A missing queue is an error before any question.
+/// If the queue has grown, this asks again, but only once: a busy queue never stops growing.
+Result<client::QueueDetails> QueueEmptying::obtain_consent(const Context& context,
+                                                           client::Client& client) const {
+    const auto count = [&] { return explain(client, attempt, queue, client.queue(queue)); };
+    const auto shown = CMQ_TRY(count());
+    CMQ_TRY(ask(context, client, shown));
+    auto present = CMQ_TRY(count());
+    if (purgeable_in(present) <= purgeable_in(shown)) return present;
+    context.err << "The number of messages has grown, and may still be growing.\n";
+    CMQ_TRY(ask(context, client, present));
+    return count();
 }
 
 Status QueueEmptying::run(Context& context) const {
     const auto form = CMQ_TRY(context.form());
     auto client = CMQ_TRY(context.connect());
-    if (!is_sure) CMQ_TRY(ask(context, client));
+    std::optional<client::QueueDetails> before;
+    if (!is_sure) {
+        before = CMQ_TRY(obtain_consent(context, client));
+    } else if (is_purge() && context.can_ask()) {
+        // A purge also works without the queue, on the messages that it has left for other shards.
+        if (auto details = client.queue(queue)) before = std::move(*details);
+    }
     CMQ_TRY(explain(client, attempt, queue, (client.*call)(queue)));
     print(context.out, done + ' ' + queue, queue_record(queue), form);
+    if (before && is_purge())
+        context.err << "Deleted about " << counted(purgeable_in(*before), "message") << '.'
+                    << running_notice(*before) << '\n';
     return {};
 }
 

@@ -8,6 +8,8 @@ import { load } from "../amazon/packages.mjs";
 import * as actions from "./actions.mjs";
 import * as alarms from "./alarms.mjs";
 import * as consent from "./consent.mjs";
+import * as consumers from "./consumers.mjs";
+import * as details from "./details.mjs";
 import * as dialogs from "./dialogs.mjs";
 import * as dependents from "./dependents.mjs";
 import * as errors from "./errors.mjs";
@@ -22,9 +24,11 @@ import * as outages from "./outages.mjs";
 import * as proxies from "./proxies.mjs";
 import * as repairs from "./repairs.mjs";
 import * as repeats from "./repeats.mjs";
+import * as running from "./running.mjs";
 import * as scale from "./scale.mjs";
 import * as screens from "./screens.mjs";
 import * as statements from "./statements.mjs";
+import * as states from "./states.mjs";
 import { Test } from "./test.mjs";
 
 // Most of these start processes for every window. The list replaces Playwright's own.
@@ -94,10 +98,14 @@ const files = {
   repeats,
   statements,
   dependents,
+  running,
   errors,
   findings,
   alarms,
+  states,
   losses,
+  consumers,
+  details,
   keyboard,
   markup,
   keys,

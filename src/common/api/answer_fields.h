@@ -253,6 +253,7 @@ void fields(auto& visit, Extends<ConsumerView> auto& view) {
     visit(6, "heldMsgNum", view.held);
     visit(7, "waitingNum", view.waiting);
     visit(8, "lastSeenTimeMs", view.last_seen);
+    visit({9, Since{21}}, "gone", view.is_gone, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<LeaseOutcome> auto& lease) {

@@ -42,6 +42,8 @@ struct ConsumerView {
     std::uint64_t held = 0;        // messages in flight
     std::uint64_t waiting = 0;     // long polls that wait for a message
     Stamp last_seen{};
+    bool is_gone =
+        false;  // a worker that has ended or died (api/liveness.h); only in a ConsumerList
 };
 
 /// The random id of a worker: a consumer that identifies itself, so that a message that failed

@@ -14,6 +14,8 @@ namespace cmq::broker {
 
 inline constexpr std::chrono::seconds cancel_check_interval{5};
 inline constexpr std::chrono::seconds worker_gone_after = 3 * cancel_check_interval;
+/// The longest time for which a worker whose jobs keep failing leaves the queue to healthier ones.
+inline constexpr std::chrono::seconds worker_back_off_max{30};
 
 enum class Liveness : std::uint8_t { unknown, alive, gone };
 

@@ -866,6 +866,7 @@ struct FindMessages {
     std::string_view queue;
     std::vector<MessageId> ids{};  // at most selected_max
     std::uint64_t from = 0;        // a sequence
+    bool deleted = false;          // also those that only a rewind can bring back
 
     QueryTraits traits() const { return queue_query(format_19, queue, Verb::browse); }
 };

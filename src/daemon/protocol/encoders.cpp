@@ -217,6 +217,7 @@ void write_result(JsonWriter& json, const broker::Peeked::Item& item, const brok
             .truth("outputCut", run->is_cut)
             .text("stderr", to_utf8_lossy(result.lacks_output ? "" : output.properties));
     if (result.run && result.run->is_open) json.truth("outputOpen", true);
+    if (item.in_flight_for) json.number("inFlightSeconds", item.in_flight_for->count());
     if (result.line > 0) json.count("line", result.line);
     if (input && !input->is_damaged()) json.text("inputBase64", base64_encode(input->text));
     json.end_object();

@@ -115,7 +115,9 @@ struct JobResult {
     std::optional<std::string> input{};  // only of a named ticket, as is `line`
     std::uint64_t line = 0;
 
-    bool may_not_have_run() const { return outcome == "failed" && !has_run; }
+    bool may_not_have_run() const {
+        return !has_run && (outcome == "failed" || (outcome == "gone" && attempts > 0));
+    }
 };
 struct ResultPage {
     broker::TicketCounts counts{};

@@ -829,6 +829,9 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
         if (collected->closes && queue.jobs.empty()) queue.drop_ticket();
     }
     if (std::holds_alternative<ClearQueue>(action)) {
+        for (const auto& message : queue.messages)
+            if (auto* job = queue.pending(message); job && format_ >= format_22)
+                job->result.attempts = message.receives;
         queue.ledger[Ending::purged] += queue.remove_if([](const auto&) { return true; });
         queue.cleared = now;
         if (format_ >= FormatVersion{2}) queue.dedup.clear();

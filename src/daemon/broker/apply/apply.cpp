@@ -354,6 +354,7 @@ Outcome on(Core& core, const Context& context, const ClearQueue& command) {
     if (!reached && had_orphans) return Done{};
     if (!reached) return tl::unexpected(reached.error());
     core.track(**reached, {}, Happening::purged);
+    note_purged_attempts(core, **reached);
     clear(core, **reached, context.now);
     purge_under_way(core, **reached);
     if (command.resets) forget_use(core, **reached);

@@ -408,6 +408,17 @@ void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome
         update_halt(core, entry->ticket, control.halt_after, control.failed + 1);
 }
 
+void note_purged_attempts(Core& core, const Queue& queue) {
+    if (core.format < format_22 || !queue.attributes.results) return;
+    for (const auto& [sequence, held] : queue.held.by_sequence()) {
+        if (sequence < queue.floors.retention || held.receives == 0) continue;
+        if (const auto entry = pending_entry(core, queue, held)) {
+            core.store.flush.touch(entry->block);
+            entry->result().attempts = held.receives;
+        }
+    }
+}
+
 bool is_last_attempt(Core& core, const Queue& queue, const Held& held, std::uint32_t receives) {
     const auto of_job = report_wanted(core, queue, held).value_or(ReportWanted{}).attempts_max;
     const auto of_queue = queue.attributes.max_receives;

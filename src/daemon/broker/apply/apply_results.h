@@ -50,6 +50,8 @@ bool note_late_report(Core& core, const Context& context, Queue& queue, MessageI
                       const Report& report);
 /// Records the final outcome of job `held` in its result. Call it before the job leaves `queue`.
 void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome);
+/// Records the attempts of the jobs in `queue` that were delivered. Call it before a purge.
+void note_purged_attempts(Core& core, const Queue& queue);
 /// Returns whether delivery number `receives` is the last attempt that job `held` is allowed.
 bool is_last_attempt(Core& core, const Queue& queue, const Held& held, std::uint32_t receives);
 /// Returns whether job `held` is delivered again, at no cost of an attempt, if its worker dies.

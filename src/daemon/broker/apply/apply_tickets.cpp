@@ -257,7 +257,10 @@ struct ResultPageBuilder {
             if (const auto input = input_entry(core, *entry)) add_body(job, *input);
             auto result = entry->result();
             result.run.reset();  // It is the report on an earlier attempt.
-            add_body(job, *entry).result = std::make_shared<const JobResult>(std::move(result));
+            auto& item = add_body(job, *entry);
+            item.result = std::make_shared<const JobResult>(std::move(result));
+            if (const auto since = held->last_received())
+                item.in_flight_for = std::chrono::floor<std::chrono::seconds>(now - *since);
             if (++added == result_page_max) return;
         }
     }

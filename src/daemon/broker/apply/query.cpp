@@ -168,7 +168,8 @@ DropCounts drops_of(Core& core, const Queue& queue, const View& view, Stamp now)
     return ledger.drops();
 }
 
-/// Covers the same drops as `drops_of`. A ledger always has the run of its latest drop.
+/// Covers the drops of `drops_of`, except failed jobs, which their tickets report. A ledger always
+/// has the run of its latest drop.
 FailureSummary failures_of(Core& core, Queue& queue, const View& view, Stamp now) {
     FailureSummary summary{queue.failed_attempts};
     if (queue.failures_from != Stamp{}) summary.counted_from = queue.failures_from;
@@ -177,7 +178,8 @@ FailureSummary failures_of(Core& core, Queue& queue, const View& view, Stamp now
         if (present.tally.undeleted < from.tally.undeleted) summary.last_drop = now;
         if (!from.ledger) return;
         for (const auto& run : from.ledger->runs)
-            summary.last_drop = std::max(summary.last_drop, std::optional(run.last));
+            if (run.reason != Ending::final_answer || from.role != QueueRole::queue)
+                summary.last_drop = std::max(summary.last_drop, std::optional(run.last));
     };
     add_drops(queue, view);
     if (auto* waiting = core.undecided(queue))
@@ -577,7 +579,7 @@ Peeked::Item look_at(const Queue& queue, const Block& block, std::uint64_t seque
     item.copy = block.extent(sequence)->copy;
     if (deleted) {
         item.phase = Phase::deleted;
-        // peek_page adds the rewind period.
+        // peek_page and find_page add the rewind period.
         item.until = std::max(stored.born, start_of(block.deleted_at(sequence)));
         return item;
     }
@@ -736,7 +738,7 @@ Bits with_ids(const Block& block, const std::vector<MessageId>& ids) {
 }
 
 Peeked find_page(Core& core, Queue& queue, const std::vector<MessageId>& ids, std::uint64_t from,
-                 Stamp now) {
+                 bool with_deleted, Stamp now) {
     const auto floors = view_at(core.store, queue, now).floors;
     // A message that came from a younger shard is stored under a lower id than clients see.
     const bool may_be_lower = ids.back().value >> shard_shift > core.shards.group;
@@ -751,10 +753,14 @@ Peeked find_page(Core& core, Queue& queue, const std::vector<MessageId>& ids, st
         }
         const auto& block = core.store.blocks.get(queue.id(), *number);
         const auto masks = block.masks(queue.rewinds, floors);
-        auto bits = with_ids(block, ids) & ~(masks.done | masks.gone | block.below(start));
+        const auto hidden = with_deleted ? block.lapsed(masks.done, floors) : masks.done;
+        auto bits = with_ids(block, ids) & ~(hidden | masks.gone | block.below(start));
         for (; bits != 0; bits &= bits - 1) {
             const auto sequence = block.base() + static_cast<std::uint64_t>(std::countr_zero(bits));
-            peeked.items.push_back(look_at(queue, block, sequence, false, now));
+            const bool deleted = (masks.done & block.bit(sequence)) != 0;
+            auto& item = peeked.items.emplace_back(look_at(queue, block, sequence, deleted, now));
+            const std::chrono::seconds rewindable{queue.attributes.rewind};
+            if (deleted) item.until = core.store.time.aged(item.until, rewindable);
         }
     }
     return peeked;
@@ -767,7 +773,7 @@ Outcome on(Core& core, Namespace space, Stamp now, const FindMessages& question)
     if (ids.empty() || ids.size() > selected_max) return refuse(Reason::out_of_range, "msgId");
     std::ranges::sort(ids);
     const auto read = [&](Queue& queue, std::uint64_t from, std::size_t) {
-        return find_page(core, queue, ids, from, now);
+        return find_page(core, queue, ids, from, question.deleted, now);
     };
     return page_with_outboxes(core, **found, question.from, read);
 }

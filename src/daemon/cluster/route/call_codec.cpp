@@ -86,6 +86,7 @@ void call_fields(auto& visit, MaybeConst<broker::Peek> auto& v) {
     visit(v.queue, v.phase, v.from, v.count, v.deleted);
 }
 void call_fields(auto& visit, MaybeConst<broker::FindMessages> auto& v) {
+    visit.marked(broker::format_22, v.deleted);
     visit(v.queue, v.ids, v.from);
 }
 void call_fields(auto& visit, MaybeConst<broker::GetResults> auto& v) { visit(v.queue, v.ticket); }

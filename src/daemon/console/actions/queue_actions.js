@@ -181,36 +181,60 @@ export const pauseBadge = (seconds = 0) =>
   seconds > 0 &&
   badge(seconds === settings.forever ? "paused" : `paused for ${span(seconds)}`, "warning");
 
+/** @param {QueueDetails} queue */
+const purgeableIn = (queue) => heldBy(queue) + (queue.undecidedMsgNum ?? 0);
+
+/** @param {QueueDetails} queue */
+const runningRemark = ({ inactiveMsgNum: inFlight, results }) =>
+  inFlight > 0
+    ? ` Running programs go on, with ${counted(inFlight, "message")} in flight.` +
+      (results ? " Their results are lost." : "")
+    : "";
+
+/** @param {QueueDetails} queue */
+function contentsText(queue) {
+  const held = h("strong", counted(purgeableIn(queue), "message"));
+  const kept =
+    queue.rewindMsgNum > 0 &&
+    `, and ${counted(queue.rewindMsgNum, "deleted message")} that a rewind could restore`;
+  return ["It holds ", held, kept, ".", runningRemark(queue)];
+}
+
 /**
  * Returns a preview of what a queue or backlog holds.
  * @param {Context} context
  * @param {string} queueName
  * @returns {Action["preview"]}
  */
-export const contentsOf = (context, queueName) => async (_, signal) => {
-  const queue = await context.api.read("GetQueueAttributes", { queueName }, signal);
-  const held = counted(heldBy(queue) + (queue.undecidedMsgNum ?? 0), "message");
-  const kept =
-    queue.rewindMsgNum > 0 &&
-    `, and ${counted(queue.rewindMsgNum, "deleted message")} that a rewind could restore`;
-  return ["It holds ", h("strong", held), kept, "."];
-};
+export const contentsOf = (context, queueName) => async (_, signal) =>
+  contentsText(await context.api.read("GetQueueAttributes", { queueName }, signal));
 
 /** @param {Context} context @param {QueueDetails} queue Or the backlog of a subscription. */
 export function purgeQueue(context, queue) {
   const { queueName } = queue;
+  /** @param {AbortSignal} signal @returns {Promise<QueueDetails>} */
+  const load = (signal) => context.api.read("GetQueueAttributes", { queueName }, signal);
+  let shown = queue;
   openAction(context, {
     title: `Purge ${queueName}?`,
     confirm: "Purge",
     isDestructive: true,
     text:
       "A purge deletes all messages, and cannot be undone." +
-      (queue.results ? " Waiting and running jobs of its tickets will fail." : ""),
-    preview: contentsOf(context, queueName),
+      (queue.results
+        ? " Waiting jobs of its tickets will fail. A retry also repeats the running ones."
+        : ""),
+    preview: async (_, signal) => contentsText((shown = await load(signal))),
     command: () => command("queue purge", [queueName]),
-    async run() {
+    async run(_, { accepted, signal }) {
+      const agreed = purgeableIn(shown);
+      const present = await load(signal);
+      const held = counted(purgeableIn(present), "message");
+      // It asks only once, since a busy queue never stops growing.
+      if (!accepted && purgeableIn(present) > agreed)
+        throw new Warning(`The number has grown to ${held}, and may still be growing.`);
       await context.api.change("ClearQueue", { queueName });
-      return `Purged ${queueName}.`;
+      return `Purged ${queueName}. Deleted about ${held}.${runningRemark(present)}`;
     },
   });
 }

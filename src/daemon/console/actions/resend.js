@@ -6,10 +6,18 @@ import { contentParams, editedBody, editorOf } from "./edit_body.js";
 import { explain } from "./errors.js";
 import { attributePairs, attributesField, sender, typeAttribute } from "./message_actions.js";
 import { splitSubscription } from "./names.js";
-import { mayDelete, selectionOptions, selectionParams } from "./selection_actions.js";
+import {
+  isRunByWorker,
+  mayDelete,
+  selectionOptions,
+  selectionParams,
+  withoutRunning,
+} from "./selection_actions.js";
 
 /** @import { Action, Field, Values } from "./dialog.js" */
 /** @import { Context, Message } from "./types.js" */
+
+const bothRun = "The original is running, so both will run.";
 
 /** @param {Message} message */
 function attributeLines({ msgAttributes = {} }) {
@@ -89,6 +97,7 @@ function resend(context, queue, message, { title, fields, deletes }) {
         isPinned: true,
       },
     ],
+    note: () => (isRunByWorker(message) ? bothRun : ""),
     command(values) {
       const deletion = command("delete", [queue], selectionOptions([message]));
       if (sent) return deletion;
@@ -97,16 +106,23 @@ function resend(context, queue, message, { title, fields, deletes }) {
       if (values.deletes === "on") steps.push(deletion);
       return steps.join(" &&\n");
     },
-    async run(values, { accepted, lock }) {
-      if (isOfSubscription && values.verb === "publish" && !sent && !accepted)
-        throw new Warning(
+    async run(values, { accepted, lock, signal }) {
+      const hasStarted =
+        values.deletes === "on" &&
+        (await withoutRunning(context, queue, [message], signal)).length === 0;
+      const warnings = [
+        hasStarted && `${bothRun} It will not be deleted.`,
+        isOfSubscription &&
+          values.verb === "publish" &&
           `This message was for ${origin}. Every matching subscription of ${values.to} will get ` +
             "it, even one that has processed the original.",
-        );
+      ].filter(Boolean);
+      if (warnings.length > 0 && !sent && !accepted) throw new Warning(warnings.join(" "));
       const to = values.verb === "publish" ? { topicName: values.to } : { queueName: values.to };
       sent ??= await send({ ...to, ...paramsOf(edited(message, values)) });
       const { msgId, notice } = sent;
       if (values.deletes !== "on") return notice;
+      if (hasStarted) return [notice, " Kept the original, which had started; use Stop."];
       lock();
       const { deletedMsgNum } = await api
         .change("DeleteMessagesById", selectionParams(queue, [message]))

@@ -10,7 +10,6 @@ import { redriveOutcome } from "./redrive_outcome.js";
 import { peekMax } from "./scan.js";
 import { button } from "./widgets.js";
 
-/** @import { Api } from "./api.js" */
 /** @import { Rights } from "./rights.js" */
 /** @import { Context, Message } from "./types.js" */
 
@@ -22,7 +21,7 @@ import { button } from "./widgets.js";
  * @property {boolean} [isDestructive]
  * @property {(rights: Rights, queue: string, message: Message) => boolean} applies
  * @property {(queue: string, messages: Message[]) => string} command
- * @property {(api: Api, queue: string, messages: Message[], signal: AbortSignal)
+ * @property {(context: Context, queue: string, messages: Message[], signal: AbortSignal)
  *   => Promise<string>} run
  */
 
@@ -45,24 +44,42 @@ export const selectionOptions = (messages) => ({ "--id": messages.map(copyId) })
  */
 const isRunningJob = ({ phase, isJob }) => Boolean(isJob) && phase === "inflight";
 
+/**
+ * Returns whether `cmq receive` holds the message for a program, as is_cmq_worker in api/liveness.h.
+ * @param {Message} message
+ */
+export const isRunByWorker = ({ holder }) => /^cmq\[.*\] /s.test(holder?.program ?? "");
+
+/** @type {Operation["applies"]} */
+const mayStop = (rights, queue, { phase }) =>
+  phase === "inflight" &&
+  !splitSubscription(queue) &&
+  rights.may("send", queue) &&
+  (rights.may("receive", queue) || rights.may("manage", queue));
+
 /** @type {Operation["applies"]} */
 export const mayDelete = (rights, queue, message) =>
   rights.may("receive", queue) &&
   !["deleted", "undecided"].includes(message.phase) &&
-  !isRunningJob(message);
+  !isRunningJob(message) &&
+  !(isRunByWorker(message) && mayStop(rights, queue, message));
 
 /**
  * Leaves out the jobs that have started since they were listed.
- * @param {Api} api @param {string} queueName @param {Message[]} messages @param {AbortSignal} signal
+ * @param {Context} context
+ * @param {string} queueName
+ * @param {Message[]} messages
+ * @param {AbortSignal} signal
  */
-async function withoutRunning(api, queueName, messages, signal) {
-  if (!messages[0].isJob) return messages;
+export async function withoutRunning({ api, rights }, queueName, messages, signal) {
+  const [{ isJob }] = messages;
   const sequences = messages.map((message) => message.sequence);
   const request = { queueName, phase: "inflight", numOfMsg: peekMax, withBodies: false };
   const running = new Set();
   for (let startSequence = Math.min(...sequences); startSequence <= Math.max(...sequences); ) {
     const page = await api.read("PeekMessage", { ...request, startSequence }, signal);
-    for (const { sequence } of page.msgInfoList) running.add(sequence);
+    for (const message of page.msgInfoList)
+      if (!mayDelete(rights, queueName, { ...message, isJob })) running.add(message.sequence);
     startSequence = page.nextSequence ?? Infinity;
   }
   return messages.filter(({ sequence }) => !running.has(sequence));
@@ -80,7 +97,7 @@ function releasing(phase) {
       message.phase === phase && !isRunningJob(message) && rights.may("receive", queue),
     command: (queue, messages) =>
       command("release", [queue], { "--delayed": delayed, ...selectionOptions(messages) }),
-    async run(api, queue, messages) {
+    async run({ api }, queue, messages) {
       const dequeueCount = messages.map((message) => message.dequeueCount);
       const params = { ...selectionParams(queue, messages), delayed, dequeueCount };
       const { releasedMsgNum: released } = await api.change("ReleaseMessagesById", params);
@@ -97,7 +114,7 @@ function deciding(verb) {
     applies: (rights, queue, { phase }) => phase === "undecided" && rights.may("send", queue),
     command: (queue, messages) =>
       command(`transaction ${verb}`, [queue, ...messages.map((message) => message.msgId)]),
-    async run(api, queueName, messages) {
+    async run({ api }, queueName, messages) {
       // One at a time, so that an error says exactly how far it got.
       for (const [at, { msgId }] of messages.entries())
         await api.change("ConfirmTransaction", { queueName, state, msgId }).catch((error) => {
@@ -125,7 +142,7 @@ const operations = [
     applies: (rights, queue, { originalQueueName, phase }) =>
       Boolean(originalQueueName) && phase !== "deleted" && rights.mayRedrive(queue),
     command: (queue, messages) => command("queue redrive", [queue], selectionOptions(messages)),
-    async run(api, queue, messages, signal) {
+    async run({ api }, queue, messages, signal) {
       const moved = await api.change("RedriveMessagesById", selectionParams(queue, messages));
       const gone = messages.length - moved.movedMsgNum - moved.skippedMsgNum;
       return (await redriveOutcome(api, queue, moved, signal, messages)) + goneRemark(gone);
@@ -157,17 +174,14 @@ const operations = [
   {
     label: "Stop",
     text:
-      "The message is removed for good, and a job's outcome is cancelled. cmq receive ends its " +
-      "program within about five seconds, unless that run has several messages.",
+      "This deletes the message for good, and a job's outcome is cancelled. cmq receive ends its " +
+      "program within about five seconds, unless that run has several messages. Other consumers " +
+      "are not interrupted.",
     isDestructive: true,
-    applies: (rights, queue, { phase }) =>
-      phase === "inflight" &&
-      !splitSubscription(queue) &&
-      rights.may("send", queue) &&
-      (rights.may("receive", queue) || rights.may("manage", queue)),
+    applies: mayStop,
     command: (queue, messages) =>
       messages.map(({ msgId }) => command("cancel", [queue, msgId], { "--running": true })).join("\n"),
-    async run(api, queueName, messages) {
+    async run({ api }, queueName, messages) {
       let stopped = 0;
       for (const { msgId } of messages)
         try {
@@ -181,17 +195,18 @@ const operations = [
   },
   {
     label: "Delete",
+    scope: (messages) => (messages.some(isRunByWorker) ? "Running programs go on. " : ""),
     text: "This cannot be undone, not even by a rewind.",
     isDestructive: true,
     applies: mayDelete,
     command: (queue, messages) => command("delete", [queue], selectionOptions(messages)),
-    async run(api, queue, messages, signal) {
-      const idle = await withoutRunning(api, queue, messages, signal);
+    async run(context, queue, messages, signal) {
+      const idle = await withoutRunning(context, queue, messages, signal);
       const started = messages.length - idle.length;
       const kept = started ? ` Kept ${counted(started, "job")} that had started; use Stop.` : "";
       if (idle.length === 0) return `Deleted nothing.${kept}`;
       const params = selectionParams(queue, idle);
-      const { deletedMsgNum: deleted } = await api.change("DeleteMessagesById", params);
+      const { deletedMsgNum: deleted } = await context.api.change("DeleteMessagesById", params);
       return `Deleted ${counted(deleted, "message")}.${goneRemark(idle.length - deleted)}${kept}`;
     },
   },
@@ -221,7 +236,7 @@ export function selectionButtons(context, queue, messages, deselect) {
         isDestructive,
         command: () => operation.command(queue, some),
         async run(_, { signal }) {
-          const notice = await operation.run(context.api, queue, some, signal);
+          const notice = await operation.run(context, queue, some, signal);
           deselect?.();
           return notice;
         },

@@ -1,6 +1,7 @@
 // The action on a named ticket: retry the jobs that did not succeed.
 
 import { command } from "./command.js";
+import { hasNoConsumer, loadConsumers } from "./consumers.js";
 import { openAction } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, counted } from "./format.js";
@@ -24,6 +25,12 @@ function remainingRemark(letters) {
   return ` Dead letters remain, and a redrive would run their jobs again: ${names.join(", ")}.`;
 }
 
+/** @param {Context} context @param {string} queueName @param {AbortSignal} signal */
+const workerRemark = async (context, queueName, signal) =>
+  hasNoConsumer(await loadConsumers(context, queueName, signal))
+    ? " No worker is there; the jobs wait until you start the queue's worker."
+    : "";
+
 /** @param {Context} context @param {string} queueName @param {Ticket} ticket */
 export function retryTicket(context, queueName, { ticket, haltAfter, jobNum }) {
   const options = { "--retry": true, "--detach": true, "--halt": haltAfter?.toString() };
@@ -37,9 +44,11 @@ export function retryTicket(context, queueName, { ticket, haltAfter, jobNum }) {
     async preview(_, signal) {
       const onlyCounts = { queueName, ticket, afterJob: jobNum };
       const counts = await context.api.read("ReadTicket", onlyCounts, signal);
-      return [h("strong", counted(failedIn(counts), "job")), " would run again."];
+      const remark = h("span.warning", await workerRemark(context, queueName, signal));
+      return [h("strong", counted(failedIn(counts), "job")), " would run again.", remark];
     },
     async run(_, { signal, report }) {
+      const remark = await workerRemark(context, queueName, signal);
       let queued = 0;
       /** @type {RemainingDeadLetter[]} */
       const remaining = [];
@@ -52,7 +61,7 @@ export function retryTicket(context, queueName, { ticket, haltAfter, jobNum }) {
         afterJob = step.nextSequence;
         report(notice());
       }
-      return notice();
+      return notice() + (queued > 0 ? remark : "");
     },
   });
 }

@@ -166,7 +166,8 @@
 
 /**
  * @typedef {Record<"msgId" | "bodyStart" | "outcome" | "reason", string> & {inputBase64?: string}
- *   & {job: number, attempts: number, outputCut?: boolean, stderr?: string}} JobResult
+ *   & {job: number, attempts: number, outputCut?: boolean, stderr?: string}
+ *   & {inFlightSeconds?: number}} JobResult
  */
 
 /**
@@ -279,6 +280,8 @@
  * @typedef {object} Key
  * @property {string} keyId
  * @property {string} [keyName]
+ * @property {string} [originKeyId] The id of the first key of its rotations.
+ * @property {string} [successorKeyId]
  * @property {string} namespaceName
  * @property {string} description
  * @property {boolean} enabled

@@ -75,6 +75,9 @@ class ActionDialog {
    * @type {Values}
    */
   #typed = {};
+  /** What they contained at the start, or when the action last succeeded. */
+  #saved;
+  #asksToDiscard = false;
   /** @type {Child} */
   #status;
   #error = "";
@@ -93,6 +96,7 @@ class ActionDialog {
     this.#status = this.#action.preview && "…";
     for (const { name, value, type } of actions.flatMap((action) => this.#fieldsOf(action)))
       this.#typed[name] = value ?? (type === "checkbox" ? "off" : "");
+    this.#saved = { ...this.#typed };
   }
 
   get #action() {
@@ -118,10 +122,26 @@ class ActionDialog {
       element.remove();
     });
     addEventListener("popstate", () => element.close(), { signal: this.#closed.signal });
+    // The event "cancel" would not do, since a browser lets a page refuse it only once in a row.
+    addEventListener("keydown", (event) => this.#guardEdits(event), { signal: this.#closed.signal });
     this.#draw();
     document.body.append(element);
     element.showModal();
     void this.#preview();
+  }
+
+  /**
+   * Keeps Escape from closing the dialog if it has edited text.
+   * @param {KeyboardEvent} event
+   */
+  #guardEdits(event) {
+    if (event.key !== "Escape" || event.isComposing || this.#isRunning) return;
+    const isEdited = (/** @type {Field} */ { name, type, choices }) =>
+      type !== "checkbox" && !choices && this.#typed[name] !== this.#saved[name];
+    if (!this.#actions.some((action) => this.#fieldsOf(action).some(isEdited))) return;
+    event.preventDefault();
+    this.#asksToDiscard = true;
+    this.#draw();
   }
 
   #values() {
@@ -152,6 +172,8 @@ class ActionDialog {
     if (this.#isRunning) return;
     this.#isRunning = true;
     this.#error = "";
+    this.#asksToDiscard = false;
+    const typed = { ...this.#typed };
     const [values, accepted] = [this.#values(), this.#warning];
     this.#warning = undefined;
     this.#draw();
@@ -170,6 +192,7 @@ class ActionDialog {
       const notice = await this.#action.run(values, { signal, report, lock, accepted });
       if (this.#action.staysOpen) {
         this.#status = notice;
+        this.#saved = typed;
       } else {
         this.#element.close();
         notify(notice);
@@ -221,6 +244,7 @@ class ActionDialog {
   #change(name, value) {
     this.#typed[name] = value;
     this.#warning = undefined;
+    this.#asksToDiscard = false;
     this.#copyLabel = "Copy";
     if (this.#action.preview) this.#status = "…";
     this.#draw();
@@ -323,9 +347,10 @@ class ActionDialog {
           this.#fields.map((field) => field.isPinned && this.#field(field)),
           h("div.preview", { "aria-live": "polite" }, this.#note() || undefined),
           problem && h("p.problem", { role: "alert" }, problem),
+          this.#asksToDiscard && h("p.problem", { role: "alert" }, "Discard what you have typed?"),
           h(
             "div.actions",
-            h("button", cancel, staysOpen ? "Close" : "Cancel"),
+            h("button", cancel, this.#asksToDiscard ? "Discard" : staysOpen ? "Close" : "Cancel"),
             h("button", submit, this.#warning ? `${confirm} anyway` : confirm),
           ),
         ),

@@ -7,13 +7,14 @@ import { ApiError } from "./errors.js";
 import { bytes, count, span } from "./format.js";
 import { isNamedTicket } from "./names.js";
 import { hrefWith, messageHref, numberParam, param } from "./router.js";
+import { selectionButtons } from "./selection_actions.js";
 import { pagedTable, pager, table } from "./table.js";
 import { failedIn, retryTicket } from "./ticket_actions.js";
 import { button, card, commandLine, link, none, number } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Column } from "./table.js" */
-/** @import { Context, JobResult, QueueDetails, Ticket } from "./types.js" */
+/** @import { Context, JobResult, Message, QueueDetails, Ticket } from "./types.js" */
 
 export const ticketParams = ["ticket", "after-job"];
 const jobsPerRequest = 256;
@@ -90,6 +91,24 @@ const jobColumns = (queueName) => [
   { title: "Job", cell: (job) => count(job.job) },
   { title: "Id", class: "mono id", cell: (j) => link(messageHref(j.msgId, queueName), j.msgId) },
   { title: "Input", class: "mono wraps", cell: inputOf },
+];
+
+/** @param {Context} context @param {string} queueName @returns {Column<JobResult>[]} */
+const runningColumns = (context, queueName) => [
+  ...jobColumns(queueName),
+  {
+    title: "Running for",
+    class: "number",
+    cell: (job) => (job.inFlightSeconds === undefined ? none : span(job.inFlightSeconds)),
+  },
+  {
+    title: "Actions",
+    cell({ msgId }) {
+      // Of a running job, only Stop is offered, which needs no more than this.
+      const message = /** @type {Message} */ ({ msgId, phase: "inflight", isJob: true });
+      return selectionButtons(context, queueName, [message]).destructive;
+    },
+  },
 ];
 
 /** @type {Column<JobResult>[]} */
@@ -178,18 +197,19 @@ export class Tickets {
   }
 
   /** @param {Context} context @param {string} queueName */
-  #jobCards({ refresh }, queueName) {
+  #jobCards(context, queueName) {
     if (this.#failures?.ticket !== param("ticket")) return undefined;
     const { ticket, jobs, next } = this.#failures;
     const [columns, running] = [jobColumns(queueName), this.#running];
     const runningCard = card(
       "Running jobs",
       { note: `${ticket} · ${count(running.length)} found` },
-      running.length > 0 && table("Running jobs", columns, running, ({ job }) => job),
+      running.length > 0 &&
+        table("Running jobs", runningColumns(context, queueName), running, ({ job }) => job),
     );
     const failureCard = card(
       "Failed jobs",
-      { note: ticket, tools: button("Refresh", refresh) },
+      { note: ticket, tools: button("Refresh", context.refresh) },
       jobs.length > 0 &&
         table("Failed jobs", [...columns, ...failureColumns], jobs, (j) => j.job, failureDetails),
       pager("Failed jobs", `Found ${count(jobs.length)}${next ? ` up to job ${count(next)}` : ""}`, {

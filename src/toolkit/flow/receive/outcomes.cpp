@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "api/liveness.h"
 #include "api/outcomes.h"
 #include "cli/errors.h"
 #include "cli/outcome_text.h"
@@ -159,7 +160,7 @@ void report_invalid_handle(State& state, const Held& held, const client::LeaseOu
 /// Begins or ends the back-off. A batch counts as one job.
 void note_health(State& state, const client::Message& first, const JobRun& run) {
     constexpr std::size_t streak = 3;
-    constexpr Duration shortest{250}, longest{30'000};
+    constexpr Duration shortest{250}, longest{broker::worker_back_off_max};
     const auto& failure = run.failures.front();
     if (!failure || !std::ranges::all_of(run.failures, &std::optional<JobFailure>::has_value)) {
         state.jobs.back_off = {};

@@ -69,6 +69,9 @@ std::string complaint_about(const client::JobResult& result, ResultPrinter::Jobs
     if (result.outcome == "unreported")
         return "is unreported: its consumer ran no program, or the program deleted the message";
     if (result.outcome == "moved") return "was moved to another queue";
+    if (result.outcome == "gone" && result.may_not_have_run())
+        return "is gone: it was purged after " + counted(result.attempts, "attempt") +
+               "; check whether it took effect before you retry it";
     if (result.outcome == "gone")
         return "is gone: " +
                (result.reason.empty() ? "it was purged or has expired" : result.reason);
