@@ -90,7 +90,7 @@ Result<bool> ReadyCondition::is_met(client::Client& client) const {
         return accepts_connection(AF_INET, ipv4) || accepts_connection(AF_INET6, ipv6);
     }
     const auto list = client.admin().consumers(queue);
-    if (list) return !list->consumers.empty();
+    if (list) return !std::ranges::all_of(list->consumers, &broker::ConsumerView::is_gone);
     // A service may create its own queue.
     if (is_queue_missing(list.error()) || may_pass(list.error())) return false;
     return explained(client, "wait for a consumer of", queue, list.error());

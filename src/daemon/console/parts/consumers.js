@@ -9,7 +9,10 @@ import { badge, card, moment, none, number } from "./widgets.js";
 /** @import { Column } from "./table.js" */
 /** @import { Context, Holder } from "./types.js" */
 
-/** @typedef {Holder & {heldMsgNum: number, waitingNum: number, lastSeenTimeMs: number}} Consumer */
+/**
+ * @typedef {Holder & {heldMsgNum: number, waitingNum: number, lastSeenTimeMs: number,
+ *   gone?: boolean}} Consumer
+ */
 /** @typedef {{consumerList: Consumer[], unattributedMsgNum: number} | ApiError} Consumers */
 
 /** @param {Holder} holder */
@@ -35,11 +38,29 @@ export async function loadConsumers({ api }, queueName, signal) {
   }
 }
 
+/**
+ * Returns whether it is known that nobody receives from the queue.
+ * @param {Consumers} consumers
+ */
+export const hasNoConsumer = (consumers) =>
+  !(consumers instanceof ApiError) &&
+  consumers.unattributedMsgNum === 0 &&
+  consumers.consumerList.every((each) => each.gone);
+
+/** @param {Consumer} consumer @param {number} now */
+function lastSeen({ gone, waitingNum, lastSeenTimeMs }, now) {
+  if (waitingNum > 0) return badge("waiting", "good");
+  return [gone && [badge("gone", "bad"), " "], moment(lastSeenTimeMs, now)];
+}
+
 /** @param {Consumers} consumers @param {number} now */
 export function consumerCard(consumers, now) {
   if (consumers instanceof ApiError)
     return card("Consumers", { note: `Unknown. ${consumers.message}` });
-  const { consumerList: all, unattributedMsgNum: others } = consumers;
+  const { consumerList, unattributedMsgNum: others } = consumers;
+  const present = consumerList.filter((c) => !c.gone).length;
+  // A worker that is gone keeps its row while it holds a message, since that explains the wait.
+  const all = consumerList.filter((c) => !c.gone || c.heldMsgNum > 0);
   /** @type {Column<Consumer>[]} */
   const columns = [
     { title: "Name", class: "clipped", sortBy: holderName, cell: (c) => c.consumerName || none },
@@ -56,13 +77,10 @@ export function consumerCard(consumers, now) {
       sortBy: (c) => c.heldMsgNum,
       cell: (c) => number(c.heldMsgNum),
     },
-    {
-      title: "Last seen",
-      cell: (c) => (c.waitingNum > 0 ? badge("waiting", "good") : moment(c.lastSeenTimeMs, now)),
-    },
+    { title: "Last seen", cell: (c) => lastSeen(c, now) },
   ];
   const note = [
-    all.length > 0 ? count(all.length) : "None seen recently",
+    present > 0 ? count(present) : consumerList.length > 0 ? "None" : "None seen recently",
     others > 0 && ` · the holder of ${counted(others, "message")} is unknown`,
   ];
   const rows = all.length > 0 && pagedTable("Consumers", columns, all, holderText);

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "api/liveness.h"
 #include "base/hash.h"
 
 namespace cmq::engine {
@@ -46,9 +47,10 @@ broker::ConsumerId ConsumerTable::note(const Waiter& waiter, Holding holding, St
     const auto id = consumer_id_of(*who);
     if (const auto found = known_.find({waiter.queue, id}); found != known_.end()) {
         found->second.view.address = who->address;
+        found->second.worker = waiter.poll.worker;
     } else {
         make_room(waiter.queue);
-        known_[{waiter.queue, id}].view = consumer_view_of(*who);
+        known_[{waiter.queue, id}] = {consumer_view_of(*who), waiter.poll.worker};
     }
     note(waiter.queue, id, holding, now);
     return id;
@@ -119,6 +121,20 @@ void ConsumerTable::complete(broker::QueueId queue, broker::ConsumerList& list,
     }
     for (auto& [id, view] : views) list.consumers.push_back(std::move(view));
     std::ranges::stable_sort(list.consumers, std::greater{}, &broker::ConsumerView::held);
+}
+
+void ConsumerTable::mark_gone(broker::QueueId queue, broker::ConsumerList& list,
+                              const WorkerTable& workers, Stamp now, Steady steady_now) const {
+    for (auto& one : list.consumers) {
+        const auto is_gone_at = [&one](Stamp time) {
+            return broker::liveness_of(one, time) == broker::Liveness::gone;
+        };
+        if (!is_gone_at(now)) continue;
+        // It has no receive waiting, so it is listed only because it is known.
+        const auto worker = known_.at({queue, one.id}).worker;
+        one.is_gone = one.held > 0 || is_gone_at(now - broker::worker_back_off_max) ||
+                      !workers.may_back_off(queue, worker, steady_now);
+    }
 }
 
 }  // namespace cmq::engine

@@ -9,6 +9,7 @@
 
 #include "api/consumers.h"
 #include "engine/serve/waiting.h"
+#include "engine/serve/workers.h"
 
 namespace cmq::engine {
 
@@ -28,10 +29,15 @@ public:
     void name_holders(broker::QueueId queue, broker::Peeked& page) const;
     void complete(broker::QueueId queue, broker::ConsumerList& list, const Waiting& waiting,
                   Stamp now) const;
+    /// Sets `is_gone` in a complete list. A worker that backs off makes no receive, so it may be
+    /// silent for longer.
+    void mark_gone(broker::QueueId queue, broker::ConsumerList& list, const WorkerTable& workers,
+                   Stamp now, Steady steady_now) const;
 
 private:
     struct Known {
         broker::ConsumerView view{};
+        broker::WorkerId worker{};
         bool may_hold = false;  // the consumer may have messages in flight, so it is evicted last
     };
     using ByQueue = std::map<std::pair<broker::QueueId, broker::ConsumerId>, Known>;

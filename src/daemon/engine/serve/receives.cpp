@@ -123,6 +123,8 @@ Continuation Receives::counting(Continuation done) const {
             queue.parked = waiting_.size(queue.id);
             broker::ConsumerList list;
             table_.complete(queue.id, list, waiting_, group_.clock.wall());
+            table_.mark_gone(queue.id, list, workers_, group_.clock.wall(), group_.now());
+            std::erase_if(list.consumers, [](const auto& one) { return one.is_gone; });
             queue.consumers = list.consumers.size();
         }
         done(std::move(answer));
@@ -156,6 +158,7 @@ Continuation Receives::naming_consumers(const broker::Query& query, Continuation
                 table_.note(id, holder, ConsumerTable::Holding::unchanged, group_.clock.wall());
         if (auto* list = std::get_if<broker::ConsumerList>(&*answer.outcome)) {
             table_.complete(id, *list, waiting_, group_.clock.wall());
+            table_.mark_gone(id, *list, workers_, group_.clock.wall(), group_.now());
             auto in_flight = list->unattributed;
             for (const auto& one : list->consumers) in_flight += one.held;
             list->healthy_workers = workers_.healthy(id, group_.now(), in_flight);
@@ -226,6 +229,8 @@ void Receives::note_consumer(broker::QueueId queue) {
 
 void Receives::enqueue(Waiter&& waiter) {
     workers_.note_poll(waiter, group_.now());
+    // The end of a long poll counts as a request, or its worker would look gone until the proposal.
+    table_.note(waiter, ConsumerTable::Holding::unchanged, group_.clock.wall());
     waiting_.promise(waiter.queue, waiter.poll.count);
     Origin origin{{}, std::move(waiter), 0};
     const auto& poll = origin.waiter->poll;

@@ -182,6 +182,14 @@ std::vector<broker::HealthyWorker> WorkerTable::healthy(broker::QueueId queue, S
     return found;
 }
 
+bool WorkerTable::may_back_off(broker::QueueId queue, broker::WorkerId worker, Steady now) const {
+    const auto known = queues_.find(queue);
+    if (known == queues_.end()) return false;
+    const auto found = known->second.workers.find(worker);
+    return found != known->second.workers.end() && found->second.failed.size() == failure_streak &&
+           !healthy(queue, now).empty();
+}
+
 void WorkerTable::prune(Steady now) {
     if (now < next_pruning_) return;
     next_pruning_ = now + std::chrono::minutes{1};

@@ -38,6 +38,8 @@ public:
     /// appear as a single worker with id 0, which always counts as healthy.
     std::vector<broker::HealthyWorker> healthy(broker::QueueId queue, Steady now,
                                                std::uint64_t in_flight = 0) const;
+    /// Returns whether `worker` has a streak of failures, and a healthy consumer to give way to.
+    bool may_back_off(broker::QueueId queue, broker::WorkerId worker, Steady now) const;
 
 private:
     struct Known {
