@@ -39,8 +39,8 @@ import { empty, heading, link, loading } from "./widgets.js";
 const root = /** @type {Element} */ (document.getElementById("page"));
 const refusalsMax = 2; // A node that has just started may not know the key yet.
 
-/** @param {Context} context @returns {View | undefined} */
-function viewOfUrl(context) {
+/** @param {Context} context @param {Session} session @returns {View | undefined} */
+function viewOfUrl(context, session) {
   const [kind = "", name = "", ...rest] = segments();
   if (rest.length > 0) return undefined;
   const subscription = splitSubscription(name);
@@ -51,7 +51,7 @@ function viewOfUrl(context) {
   if (kind === "access") return accessView(context, name);
   if (kind === "schedules") return scheduleView(context);
   if (kind === "flow") return flowView(context);
-  if (kind === "cluster") return clusterView(context);
+  if (kind === "cluster") return clusterView(context, session.node);
   return kind === "" ? overviewView(context) : undefined;
 }
 
@@ -162,7 +162,7 @@ class Page {
     const path = JSON.stringify([namespace, segments()]);
     const [isFirst, isNewView] = [this.#path === "", path !== this.#path];
     if (isNewView) {
-      this.#view = viewOfUrl(this.#context) ?? unknownView;
+      this.#view = viewOfUrl(this.#context, this.#session) ?? unknownView;
       this.#connection.loadedAt = undefined;
       this.#problem = "";
     }

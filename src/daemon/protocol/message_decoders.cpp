@@ -338,6 +338,7 @@ Decoded<Call> find_messages(const Fields& fields, broker::Namespace space) {
     broker::FindMessages question{place.queue};
     const auto ids = CMQ_TRY(number_list(fields, "msgId"));
     for (const auto id : ids) question.ids.push_back({id});
+    question.deleted = CMQ_TRY(truth(fields, "withDeleted")).value_or(false);
     question.from = static_cast<std::uint64_t>(CMQ_TRY(fields.number("startSequence")).value_or(0));
     return call_of(place.space, broker::Question{std::move(question)});
 }

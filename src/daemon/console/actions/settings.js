@@ -49,6 +49,15 @@ export const noBacklogLimits = { maxMsgHeapNum: 0, maxMsgHeapBytes: 0 };
  */
 /** @type {Unit} */
 const duration = { format: formatDuration, parse: parseDuration };
+/**
+ * Returns the unit of a duration whose range excludes one of the usual examples.
+ * @param {string} examples
+ * @returns {Unit}
+ */
+const durationLike = (examples) => ({
+  format: formatDuration,
+  parse: (text, label) => parseDuration(text, label, `a duration such as ${examples}`),
+});
 /** @type {Unit} */
 const size = { format: formatSize, parse: parseSize };
 /** @type {Unit} */
@@ -157,7 +166,7 @@ export const deadLetterLimits = [
     "maxTimeToLive",
     "--max-age",
     "Maximum age",
-    or(duration, "", 0),
+    or(durationLike("5m or 1h30m"), "", 0),
     "Then it is a dead letter; 5m up to the retention",
   ),
 ];
@@ -182,7 +191,7 @@ const retention = numeric(
   "msgRetentionSeconds",
   "--retention",
   "Retention",
-  or(duration, "forever", forever),
+  or(durationLike("12h or 7d, or forever"), "forever", forever),
   "1m to 3650d, or forever",
 );
 
@@ -245,7 +254,7 @@ export const topicSettings = [maxSize, tracing, dedupByContent, sqsSizes];
 /** @type {Setting[]} */
 export const queueSettings = [
   numeric("visibilityTimeout", "--visibility-timeout", "Visibility timeout", duration, "1s to 12h"),
-  numeric("pollingWaitSeconds", "--polling-wait", "Polling wait", duration, "0s to 30s"),
+  numeric("pollingWaitSeconds", "--polling-wait", "Polling wait", durationLike("5s"), "0s to 30s"),
   retention,
   rewindPeriod,
   numeric("delaySeconds", "--delay", "Delay", duration, "0s to 365d, below the retention"),

@@ -1,4 +1,5 @@
-// Finds the queue that holds a message: where its URL and trace point, or else anywhere.
+// Finds the queue that holds a message: where its URL and trace point, or else anywhere. A deleted
+// message counts only if no queue has an undeleted one with its id.
 
 import { ApiError } from "./errors.js";
 import { loadInventory } from "./inventory.js";
@@ -23,6 +24,8 @@ export class MessageSearch {
    * @type {Place[]}
    */
   #places = [];
+  /** @type {{queueName: string, message: Message} | undefined} */
+  #deleted;
   #hasListedAll = false;
   #clues = "";
   #context;
@@ -46,13 +49,16 @@ export class MessageSearch {
     if (clues !== this.#clues) {
       const traced = trace.filter(({ event }) => event !== "publish").map((each) => each.queueName);
       this.#lookIn([param("queue"), ...traced.reverse()]);
-      [this.#clues, this.#hasListedAll] = [clues, false];
+      [this.#clues, this.#hasListedAll, this.#deleted] = [clues, false, undefined];
+    } else if (this.isOver && this.#deleted) {
+      this.#lookIn([this.#deleted.queueName]); // It may have been restored, or have lapsed.
+      this.#deleted = undefined;
     }
     for (let requests = 0; requests < requestsMax && !this.isOver; requests++) {
       if (this.#places.length === 0) await this.#listAll(signal);
       else if (await this.#findAt(this.#places[0], signal)) return;
     }
-    this.found = undefined;
+    this.found = this.#deleted;
   }
 
   /** @param {string[]} names */
@@ -68,21 +74,27 @@ export class MessageSearch {
     this.#lookIn([
       ...queues.filter(heldBy).map((queue) => queue.queueName),
       ...subscriptions.filter((each) => each.msgCount).map((each) => each.subscriptionName),
+      ...queues.filter((queue) => queue.sentMsgNum).map((queue) => queue.queueName),
     ]);
     [this.#hasListedAll, this.isPartial] = [true, isPartial];
   }
 
   /** @param {Place} place @param {AbortSignal} signal */
   async #findAt(place, signal) {
-    const page = await this.#reader
-      .read("FindMessages", { ...place, msgId: [this.#id] }, signal)
+    const find = (/** @type {true | undefined} */ withDeleted) =>
+      this.#reader.read("FindMessages", { ...place, msgId: [this.#id], withDeleted }, signal);
+    const page = await find(true)
+      .catch(() => find(undefined)) // A cluster with an older data format refuses `withDeleted`.
       .catch((error) => {
         // A trace outlives the queues and subscriptions that it names.
         if (!(error instanceof ApiError) || error.isTemporary || error.isKeyRefused) throw error;
       });
-    const message = page?.msgInfoList.find(
+    const copies = page?.msgInfoList.filter(
       (each) => hasId(each, this.#id) && ["", `${each.msgCopy ?? 0}`].includes(param("copy")),
     );
+    const message = copies?.find((each) => each.phase !== "deleted");
+    const last = copies?.at(-1);
+    if (last && !message) this.#deleted ??= { queueName: place.queueName, message: last };
     if (message) {
       this.found = { queueName: place.queueName, message };
       this.#hasListedAll = false; // It may move to any queue from here.

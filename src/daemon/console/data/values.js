@@ -104,7 +104,7 @@ export function formatDuration(seconds) {
 /** @param {string} text @param {string} label */
 export function parseSize(text, label) {
   const [, number, unit] = new RegExp(`^${digits}(B|[KMGT]iB)?$`).exec(text) ?? [];
-  if (!number) throw new Error(`${label}: write a size such as 64KiB or 1MiB.`);
+  if (!number) throw new Error(`${label}: write a size such as 1MiB.`);
   return Number(number) * (sizeUnits.find(([name]) => name === unit)?.[1] ?? 1);
 }
 

@@ -1,5 +1,6 @@
 // Who may do what: namespaces with their quotas, keys, and the audit log.
 
+import { ownFindings } from "./attention.js";
 import { command } from "./command.js";
 import { h } from "./dom.js";
 import { bytes, clientAddress, count, counted, span, time } from "./format.js";
@@ -133,21 +134,35 @@ function keyState({ enabled, expireTimeMs = Infinity, parentKeyId }, now) {
   return parentKeyId ? badge("temporary", "info") : badge("active", "good");
 }
 
-/** @param {Context} context @returns {Column<Key>[]} */
-function keyColumns({ api, rights }) {
+/**
+ * A rotation passes the name on to the new key, so an earlier key shows the name of that one.
+ * @param {Key} key
+ * @param {Key[]} listed
+ */
+function nameOf({ keyName, originKeyId, successorKeyId }, listed) {
+  if (!successorKeyId) return keyName;
+  const latest = listed.find((each) => each.originKeyId === originKeyId && each.keyName);
+  return [keyName || latest?.keyName, `rotated to ${successorKeyId}`].filter(Boolean).join(", ");
+}
+
+/** @param {Context} context @param {Key[]} listed @returns {Column<Key>[]} */
+function keyColumns({ api, rights }, listed) {
   const when = (/** @type {number | undefined} */ ms) => (ms ? moment(ms, api.now()) : none);
   return [
     {
       title: "Key",
       class: "whole",
-      cell: ({ keyId, keyName, description }) => [
-        h("div.mono", rights.isAdmin ? link(href("/access/audit", { key: keyId }), keyId) : keyId),
-        h(
-          "div.muted.wraps",
-          [keyName, description].filter(Boolean).join(": "),
-          keyId === rights.key.keyId && [" ", badge("this session")],
-        ),
-      ],
+      cell(key) {
+        const { keyId: id, description } = key;
+        return [
+          h("div.mono", rights.isAdmin ? link(href("/access/audit", { key: id }), id) : id),
+          h(
+            "div.muted.wraps",
+            [nameOf(key, listed), description].filter(Boolean).join(": "),
+            id === rights.key.keyId && [" ", badge("this session")],
+          ),
+        ];
+      },
     },
     { title: "Namespace", cell: (key) => key.namespaceName },
     {
@@ -177,7 +192,7 @@ async function keys(context, signal) {
     card(
       "Keys",
       { note: count(totalCount), tools: commandLine("cmq key list") },
-      table("Keys", keyColumns(context), keyList, (key) => key.keyId),
+      table("Keys", keyColumns(context, keyList), keyList, (key) => key.keyId),
       offsetPager("Keys", keyList.length, totalCount),
     ),
   ];
@@ -276,6 +291,7 @@ export function accessView(context, name) {
   if (!section) return undefined;
   /** @type {(() => Child) | undefined} */
   let draw;
+  const findings = ownFindings(context, name === "keys" ? "key" : "namespace");
   const links = [...sections]
     .filter(([path]) => path !== "audit" || context.rights.isAdmin)
     .map(([path, { title }]) => ({
@@ -287,11 +303,13 @@ export function accessView(context, name) {
     title: section.title,
     loadsOn: ["offset", "before", ...Object.keys(auditFilters)],
     async load(signal) {
+      if (name !== "audit") findings.request(signal);
       draw = await section.load(context, signal);
     },
     draw: () => [
       heading({ title: "Access" }),
       tabs("Access", links),
+      findings.draw({}),
       h("div.view.stacks", draw ? draw() : loading),
     ],
   };

@@ -1,6 +1,7 @@
 // The cluster: nodes by shard and zone, the shards, and splits and replacements under way.
 
 import { attentionCard, diagnose } from "./attention.js";
+import { command } from "./command.js";
 import { h } from "./dom.js";
 import { ApiError } from "./errors.js";
 import { bytes, count, counted } from "./format.js";
@@ -302,9 +303,27 @@ function withoutLeader({ nodeList = [], nodeId }) {
   ];
 }
 
-/** @param {Context} context @returns {View} */
-export function clusterView(context) {
+/** @param {(ClusterNode | Peer)[]} others The last known nodes besides the one that serves the page. */
+function withoutAnswer(others) {
+  const tile = (/** @type {ClusterNode | Peer} */ node) =>
+    h(
+      "li.node",
+      { key: node.id },
+      h("p", h("strong", nodeName(node))),
+      commandLine(command("console", [], { "--endpoint": node.endpoint })),
+    );
+  const advice = others.length > 0 ? "Open the console of another node." : "No other node is known.";
+  return [
+    h("div.card", empty("The state of the nodes is unknown", advice)),
+    others.length > 0 && card("Other nodes", {}, h("div.shard.zone", h("ul", others.map(tile)))),
+  ];
+}
+
+/** @param {Context} context @param {NodeFacts} own The node that serves the page. @returns {View} */
+export function clusterView(context, own) {
   const { api, rights } = context;
+  /** @type {(ClusterNode | Peer)[]} */
+  let lastNodes = own.nodeList ?? [];
   /** @type {{cluster?: Cluster, diagnosis?: Diagnosis, node?: NodeFacts} | undefined} */
   let known;
   return {
@@ -314,6 +333,7 @@ export function clusterView(context) {
       try {
         const cluster = await api.read("DescribeCluster", { withHealth: true }, signal);
         known = { cluster, diagnosis: known?.diagnosis };
+        lastNodes = cluster.nodes;
         context.redraw(); // The diagnosis waits for shards that are down.
         const { findingList, unchecked } = await diagnose(context, signal);
         known.diagnosis = { findingList: findingList.filter((each) => !each.namespace), unchecked };
@@ -334,8 +354,10 @@ export function clusterView(context) {
       if (!known) return [head, loading];
       const { cluster, diagnosis, node } = known;
       if (node) return [head, withoutLeader(node)];
-      const unknown = empty("The state of the nodes is unknown", "Try another node.");
-      if (!cluster) return [head, h("div.card", unknown)];
+      const others = lastNodes.filter(
+        ({ id, endpoint }) => id !== own.nodeId && endpoint.includes("://"),
+      );
+      if (!cluster) return [head, withoutAnswer(others)];
       const advice =
         "Three nodes survive the loss of one. A new node needs a token for cmq cluster join:";
       return [

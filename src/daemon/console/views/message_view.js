@@ -87,7 +87,8 @@ function content(context, { found, isOver, isPartial }, isJob) {
   if (!isOver) return card("Content", {}, h("p.loading", "Searching the queues…"));
   const advice = isPartial
     ? "There are too many queues to search them all. Filter by this id on the page of its queue."
-    : "No queue that this key can read has it. The search skips deleted and undecided messages.";
+    : "No queue that this key can read has it. A deleted message is kept only for the rewind " +
+      "period, and the search skips undecided messages.";
   return card("Content", {}, empty("The body was not found", advice));
 }
 

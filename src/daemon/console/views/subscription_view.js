@@ -23,7 +23,8 @@ import { button, card, facts, heading, link, loading, none, stats } from "./widg
 
 /** @param {Subscription} subscription @param {number} now */
 function delivery(subscription, now) {
-  const { deadLetterQueueName: dead, failingSince, filterPolicy } = subscription;
+  const { deadLetterQueueName: dead, filterPolicy } = subscription;
+  const failingSince = !subscription.pauseSeconds && subscription.failingSince;
   const nextAttemptTime = !subscription.pauseSeconds && subscription.nextAttemptTime;
   return card(
     "Delivery",
