@@ -12,7 +12,9 @@ async function failureFinding(tab, broker) {
 export const fullRunOnly = {
   async "a webhook's alarm: beside other findings, in a pause, and after its repair"(test) {
     let status = 503;
-    const port = await test.server((_, response) => response.writeHead(status).end());
+    const port = await test.server((_, response) =>
+      response.writeHead(status, { "Retry-After": 3600 }).end(),
+    );
     const broker = await test.broker();
     await broker.shell(`
       cmq queue create full --max-messages 1; cmq send full one
@@ -23,8 +25,17 @@ export const fullRunOnly = {
     await tab.shows(tab.main, "A delivery failed");
     assert.match((await failureFinding(tab, broker)).why, /pile up/);
 
-    test.step("a pause is no error, and nothing is retried in it");
+    test.step("a test that succeeds leaves the alarm of a message that still fails");
     await tab.go("/queues/events.hook");
+    await tab.button("Test the endpoint").click();
+    status = 200;
+    await tab.button("Send test", tab.dialog).click();
+    await tab.shows(tab.dialog, "The test succeeded");
+    status = 503;
+    assert.ok(await failureFinding(tab, broker));
+    await tab.page.keyboard.press("Escape");
+
+    test.step("a pause is no error, and nothing is retried in it");
     await tab.button("Retry now").waitFor();
     await broker.cmq("subscription", "pause", "events.hook");
     await tab.button("Retry now").waitFor({ state: "detached" });
@@ -32,6 +43,8 @@ export const fullRunOnly = {
     assert.doesNotMatch(await tab.card("Delivery").innerText(), /paused|Next attempt/i);
     await tab.go("/");
     await tab.showsRow("Subscriptions", { Subscription: /hook paused/, "Last error": /503/ });
+    assert.equal(await tab.card("Subscriptions").locator(".problem").count(), 0);
+    assert.equal(await failureFinding(tab, broker), undefined);
 
     test.step("an empty backlog");
     await broker.shell(`cmq subscription delete events.hook --yes

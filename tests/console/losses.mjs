@@ -136,6 +136,20 @@ export const always = {
 };
 
 export const fullRunOnly = {
+  async "a ticket's failed jobs are no drops, also in a queue that once had some"(test) {
+    const broker = await test.broker();
+    await broker.shell(`
+      cmq queue create jobs --results on --retention 1h; cmq send jobs stale; cmq clock advance 2d
+      cmq clock advance 2d; seq 2 | cmq send jobs --lines --results --ticket night --attempts 1 --detach
+      cmq receive jobs --count 2 -- false || true`);
+    const tab = await test.console(broker);
+    await tab.shows(tab.main, "Nothing needs attention");
+    await tab.showsRow("Queues", { Queue: "jobs", Dropped: "1" });
+    await tab.go("/queues/jobs");
+    await tab.showsRow("Tickets", { Ticket: "night", Failed: "2 failed" });
+    assert.doesNotMatch(await tab.main.innerText(), /last drop \d/);
+  },
+
   async "a redrive after an edit is repeated when the subscription has room, also as a command"(test) {
     const { broker, tab } = await withDeadLetter(test);
     await broker.shell("seq 2 | cmq publish events --lines; cmq receive events.log --count 2");

@@ -160,8 +160,7 @@ RefusalAdvice advice_on_limit(const Report& report, const RecentRefusal& refusal
                 refusal.size > queue.message_bytes_max};
     if (reason == Reason::too_many_held)
         return {"too many messages are in flight or delayed",
-                consume + "   # or give up delayed messages by cancelling them",
-                queue.messages > 0};
+                consume + ", or give up delayed messages by cancelling them", queue.messages > 0};
     if (reason == Reason::too_many_groups)
         return {"too many groups have messages", consume, queue.messages > 0};
     if (reason == Reason::too_many_streams)

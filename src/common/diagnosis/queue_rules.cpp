@@ -91,7 +91,8 @@ bool would_run_now(const Report& report, const QueueFacts& schedule, const Queue
                    Error::Cause cause) {
     if (!schedule.body_bytes) return false;
     if (cause == Error::Cause::delay) return target && target->delay_fits;
-    if (cause == Error::Cause::message_size) return target != nullptr;
+    if (cause == Error::Cause::message_size || cause == Error::Cause::shard_down)
+        return target != nullptr;
     const auto has_room = [&](const broker::NamespaceView& view) {
         const auto& [quotas, used] = std::tie(view.quotas, view.usage);
         if (cause == Error::Cause::rate_quota) return !quotas.messages_per_second;
@@ -270,10 +271,9 @@ Advice advice_on_backlog(const Report& report, const QueueFacts& queue) {
     if (queue.push != QueueFacts::Push::none)
         return {"the endpoint does not keep up",
                 report.set(queue, "--parallel 64") + "   # gives up their order"};
-    return {"its consumers are too slow or keep failing, or one holds up a group",
+    return {"its consumers have ended, are too slow or keep failing, or one holds up a group",
             report.consume(queue) +
-                "   # one more; see: " + report.command("queue consumers", queue) +
-                "; if such a backlog is normal, give it --accept consumers-behind"};
+                ", or one more; if such a backlog is normal, give it --accept consumers-behind"};
 }
 
 /// Returns whether a worker makes progress right now. A person who has taken some messages neither
@@ -312,8 +312,8 @@ void check_consumers(Report& report, const QueueFacts& queue) {
         report.add(queue,
                    {"no-consumer", "nobody receives from \"" + queue.name + "\": " + backlog,
                     "they take up space, and expire unless the retention is forever",
-                    report.consume(queue) + "   # or start its usual consumer; if that runs only "
-                                            "now and then, give the queue --accept no-consumer"});
+                    report.consume(queue) +
+                        "; if it runs only now and then, give the queue --accept no-consumer"});
     } else if (queue.waited >= std::max(idle, backlog_age) && !is_catching_up(queue)) {
         const auto [why, remedy] = advice_on_backlog(report, queue);
         report.add(queue, {"consumers-behind", title_of(queue) + " holds " + backlog, why, remedy});
@@ -386,7 +386,7 @@ Advice advice_on_expiry(const Report& report, const QueueFacts& queue,
         return {"they are not delivered fast enough", report.command("subscription show", queue)};
     return {takes_messages_of(queue, queue.oldest) ? "its consumers are too slow"
                                                    : "no consumer has processed one of them lately",
-            report.consume(queue)};
+            "start the queue's worker"};
 }
 
 void check_expiry(Report& report, const QueueFacts& queue) {
@@ -452,14 +452,13 @@ void check_queues(Report& report) {
     for (const auto* queue : all) {
         check_losses(report, *queue);
         check_expiry(report, *queue);
-        const bool is_pause_timed = queue->is_paused && queue->waits_by_design;
-        const bool fails = !is_pause_timed && check_link(report, *queue);
+        const bool fails = !queue->is_paused && check_link(report, *queue);
         if (!fails) check_progress(report, *queue);
         if (queue->type != Type::queue && queue->type != Type::subscription) continue;
         check_room(report, *queue);
         check_history(report, *queue);
         if (queue->type == Type::subscription) check_backlog(report, *queue);
-        if (!fails || queue->is_paused) check_consumers(report, *queue);
+        if (!fails) check_consumers(report, *queue);
     }
 }
 

@@ -84,8 +84,7 @@ std::string Report::create(broker::Namespace space, const std::string& name) con
 }
 
 std::string Report::consume(const QueueFacts& queue) const {
-    const auto* program = queue.name.starts_with('-') ? " PROGRAM" : " -- PROGRAM";  // one `--`
-    return command("receive", queue, "--drain") + program;
+    return command("queue consumers", queue) + "   # start the queue's worker";
 }
 
 std::string Report::enlarge(const QueueFacts& queue) const {

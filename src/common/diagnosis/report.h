@@ -39,6 +39,8 @@ public:
     // Each of these returns a `cmq` command line that is suggested to the user to fix a problem.
     std::string set(const QueueFacts& queue, const std::string& options) const;
     std::string create(broker::Namespace space, const std::string& name) const;
+    /// Ends in a comment. It names no `cmq receive`, as the broker does not know the worker's
+    /// arguments, and jobs that ran without them could count as successes.
     std::string consume(const QueueFacts& queue) const;
     std::string enlarge(const QueueFacts& queue) const;
     std::string delete_tickets(const QueueFacts& queue) const;

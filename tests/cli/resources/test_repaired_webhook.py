@@ -1,4 +1,4 @@
-"""`cmq doctor` stops reporting a webhook once a test or a delivery has succeeded, or it has a new target."""
+"""`cmq doctor` stops reporting a webhook once it works again, is paused, or has a new target."""
 
 import http.server
 import json
@@ -67,16 +67,14 @@ def test_a_successful_test_ends_the_finding(cmq: Command, broker: Broker, webhoo
     assert not shown["failure"] and shown["delivered"] == 0
 
 
-def test_a_test_keeps_the_backlog_and_the_next_failure_counts(cmq: Command, webhook: Webhook) -> None:
+def test_a_test_keeps_the_finding_while_a_message_awaits_a_retry(cmq: Command, webhook: Webhook) -> None:
+    cmq("publish", "events", "two")
     webhook.status = 200
     cmq("subscription", "test", "events.hook")
-    assert not is_reported(cmq)
-    webhook.status = 503
+    assert is_reported(cmq)
+    assert cmq.run("doctor", "--strict", statuses=None).returncode == 1
     cmq("release", "events.hook", "--delayed")
-    wait_until("the finding", lambda: is_reported(cmq))
-    webhook.status = 200
-    cmq("release", "events.hook", "--delayed")
-    wait_until("the delivery", lambda: cmq.json("subscription", "show", "events.hook")["delivered"] == 1)
+    wait_until("the delivery", lambda: cmq.json("subscription", "show", "events.hook")["delivered"] == 2)
     cmq("doctor")
 
 
@@ -94,6 +92,7 @@ def test_only_a_new_target_clears_the_last_error(cmq: Command, webhook: Webhook)
 
 def test_a_pause_counts_the_messages_that_await_a_retry(cmq: Command, webhook: Webhook) -> None:
     cmq("subscription", "pause", "events.hook")
+    assert list(findings(cmq)) == ["paused"]
     assert "1 message" in findings(cmq)["paused"]
     cmq("publish", "events", "two")
     assert "2 messages" in findings(cmq)["paused"]

@@ -422,7 +422,9 @@ TEST_SUITE("cli") {
             site.person.await_finding(trouble.kind);
             CHECK(has(site.person.finding(trouble.kind, "what"), trouble.words));
             if (!has(trouble.cause, "chaos")) site.keep_everything();  // It would use up faults.
-            site.person.cure(trouble.kind, {{"PROGRAM", "cat"}, {"URL", site.hook.url()}});
+            site.person.cure(trouble.kind,
+                             {{"# start the queue's worker", "; cmq receive q --drain -- cat #"},
+                              {"URL", site.hook.url()}});
             site.check_month();
         }
     }

@@ -152,7 +152,7 @@ struct Case {
 inline void as_it_is(Site&) {}
 
 inline std::vector<Case> about_queues() {
-    const std::string drain = "cmq receive q --drain -- PROGRAM";
+    const std::string drain = "cmq queue consumers q";
     const std::string dead_letters =
         "cmq queue create q-dead --retention forever && cmq queue set q --dead-letter=q-dead "
         "--max-receives 10";
@@ -339,6 +339,12 @@ inline std::vector<Case> about_links() {
          repair, deliver},
         {"subscription-fails", add_webhook, [](Site& s) { s.newest().failing_for.reset(); }, repair,
          deliver},
+        {"paused", add_webhook,
+         [](Site& s) {
+             s.newest().failing_for = 1h;
+             s.newest().is_paused = true;
+         },
+         "cmq queue resume t.s", [](Site& s) { s.newest().is_paused = false; }},
         {"subscription-fails", add_webhook,
          [](Site& s) { s.newest().push = QueueFacts::Push::unconfirmed; },
          "cmq subscription show t.s", [](Site& s) { s.newest().push = QueueFacts::Push::active; }},

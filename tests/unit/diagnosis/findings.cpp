@@ -21,7 +21,7 @@ bool keeps_work(const std::string& remedy) {
         "set|send|subscribe) .*|"
         "cmq (backup|results|export|chaos --clear|clock resume|apply --export).*|"
         "cmq cluster (status|outboxes|join|transfer|replace|remove |set --replicas).*|"
-        "cmq receive \\S+ --drain -- PROGRAM|"
+        "cmq queue consumers \\S+|"
         "cmq (queue|subscription) set \\S+ --(retention forever|rewind 0s|delay 0s|to URL|"
         "rewind auto|max-messages none --max-size none|"
         "max-messages 200|max-message-size 1MiB|dead-letter=\\S+ --max-receives 10)");

@@ -7,10 +7,11 @@ import { href, hrefWith, param } from "./router.js";
 import { badge, card, commandLine, link } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
-/** @import { Context, Finding } from "./types.js" */
+/** @import { Context, Finding, Schedule } from "./types.js" */
 /** @typedef {{findingList: Finding[], unchecked: string[]}} Diagnosis */
 
 const collapsedMax = 4;
+const subjectsMax = 200; // in one request
 
 /** @param {string} reason @returns {Diagnosis} */
 const nothingChecked = (reason) => ({ findingList: [], unchecked: [`anything. ${reason}`] });
@@ -147,7 +148,29 @@ export function attentionCard(context, diagnosis) {
 const isAbout = (context, type, name) => (/** @type {Finding} */ finding) =>
   finding.namespace === context.namespace &&
   finding.subjectType === type &&
-  finding.subject.toLowerCase() === name.toLowerCase();
+  (type === "schedule" // Only the names of schedules are case-sensitive.
+    ? finding.subject === name
+    : finding.subject.toLowerCase() === name.toLowerCase());
+
+/**
+ * Replaces the failure of each schedule's last run with what would stop a run now.
+ * @param {Context} context
+ * @param {Schedule[]} schedules
+ * @param {AbortSignal} signal
+ */
+export async function updateFailures(context, schedules, signal) {
+  for (let at = 0; at < schedules.length; at += subjectsMax) {
+    const some = schedules.slice(at, at + subjectsMax);
+    const names = some.map((each) => each.scheduleName);
+    const { findingList, unchecked } = await diagnose(context, signal, names);
+    for (const schedule of some) {
+      const found = findingList.find(isAbout(context, "schedule", schedule.scheduleName));
+      if (found || unchecked.length === 0)
+        schedule.failure = found?.what.replace(/^schedule ".*?": /, "") ?? "";
+    }
+  }
+  return schedules;
+}
 
 /**
  * Returns the names of the queues and subscriptions whose drops `attentionCard` shows.
@@ -180,7 +203,9 @@ export const findingBadges = (context, { findingList }, type, name, except) =>
  * @param {Record<string, Child>} buttons By the verb of a command, such as "resume".
  */
 function remedyButtons({ remedy, subject, subjectType }, buttons) {
-  const commands = remedy.replace(/ --namespace \S+/g, "").matchAll(/cmq (\w+) (\w+) (\S+)( -)?/g);
+  const commands = remedy
+    .replace(/ --namespace [^\s;]+/g, "")
+    .matchAll(/cmq (\w+) (\w+) ([^\s;]+)( -)?/g);
   const verbs = [...commands]
     .filter(([, noun, , name]) => name === subject && (noun === "topic") === (subjectType === "topic"))
     .flatMap(([, , verb, , options]) => (verb === "set" || !options ? verb : []));
@@ -188,12 +213,14 @@ function remedyButtons({ remedy, subject, subjectType }, buttons) {
 }
 
 /**
- * The findings on the page of a queue, topic or subscription.
+ * The findings on the page of their subject, such as a queue.
  * @param {Context} context
  * @param {string} type
- * @param {string} name
+ * @param {string} [name] Without it, the page is that of all subjects of the type.
  */
 export function ownFindings(context, type, name) {
+  /** @type {(finding: Finding) => boolean} */
+  const isOwn = name ? isAbout(context, type, name) : (each) => each.subjectType === type;
   /** @type {Diagnosis} */
   let diagnosis = { findingList: [], unchecked: [] };
   /** @type {AbortSignal | undefined} */
@@ -206,7 +233,7 @@ export function ownFindings(context, type, name) {
     request(signal) {
       if (pending === signal) return;
       pending = signal;
-      diagnose(context, signal, [name]).then(
+      diagnose(context, signal, name ? [name] : []).then(
         (answer) => {
           [diagnosis, pending] = [answer, undefined];
           context.redraw();
@@ -217,7 +244,7 @@ export function ownFindings(context, type, name) {
     /** @param {Record<string, Child>} buttons As for `remedyButtons`. */
     draw(buttons) {
       const { unchecked } = diagnosis;
-      const findingList = diagnosis.findingList.filter(isAbout(context, type, name));
+      const findingList = diagnosis.findingList.filter(isOwn);
       if (findingList.length + unchecked.length === 0) return false;
       const items = findingList.map((each) => {
         const text = h("p", h("strong", each.what), " ", h("span.muted", each.why));

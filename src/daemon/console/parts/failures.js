@@ -12,9 +12,15 @@ import { badge, card, facts, link, moment, none } from "./widgets.js";
 const recentMs = 24 * 3_600_000; // The finding messages-dropped ends after an hour.
 const listedDropsMax = 4;
 
+/**
+ * Leaves out the failed jobs of a queue, which their tickets show and can retry.
+ * @param {Failures} source
+ */
+const dropsOf = ({ dropList = [], droppedMsgNum }) =>
+  dropList.filter(({ reason }) => reason !== "final_answer" || droppedMsgNum !== undefined);
+
 /** @param {Failures} source */
-const droppedWithReason = ({ dropList = [] }) =>
-  dropList.reduce((sum, { msgNum }) => sum + msgNum, 0);
+const droppedWithReason = (source) => dropsOf(source).reduce((sum, { msgNum }) => sum + msgNum, 0);
 
 /** @param {Failures} source */
 export const droppedBy = (source) => source.droppedMsgNum ?? droppedWithReason(source);
@@ -67,10 +73,10 @@ function countedSince({ createTime, failureSummary: summary }) {
 
 /** @param {Failures & {createTime: number}} source @param {number} now */
 export function failureCard(source, now) {
-  const { dropList = [], failureSummary: summary } = source;
+  const { failureSummary: summary } = source;
   if (droppedBy(source) === 0 && !summary?.failedAttemptNum) return false;
   const unexplained = { reason: "not recorded", msgNum: droppedBy(source) - droppedWithReason(source) };
-  const reasons = [...dropList, unexplained]
+  const reasons = [...dropsOf(source), unexplained]
     .filter(({ msgNum }) => msgNum > 0)
     .map(({ reason, msgNum }) => h("div", `${dropReason(reason)}: ${counted(msgNum, "message")}`));
   const when = (/** @type {number | undefined} */ ms) => ms !== undefined && moment(ms, now);
@@ -99,7 +105,7 @@ export function recentDropsCard({ queues, subscriptions }, except, now) {
     .sort((one, other) => recentDrop(other, now) - recentDrop(one, now));
   const items = found.slice(0, listedDropsMax).map((source) => {
     const name = nameOf(source);
-    const reasons = source.dropList?.map(({ reason }) => dropReason(reason)).join(", ");
+    const reasons = dropsOf(source).map(({ reason }) => dropReason(reason)).join(", ");
     const total = `${counted(droppedBy(source), "message")} in total (${reasons})`;
     return h(
       "li",

@@ -42,11 +42,15 @@ export function filter({
   return [words, hasFilterPolicy && badge("filter policy", "info")];
 }
 
-/** @param {Subscription} subscription */
-export function lastError({ failure, snsConfirmation }) {
+/**
+ * Nothing is tried during a pause, so the error is no alarm then.
+ * @param {Subscription} subscription
+ */
+export function lastError({ failure, snsConfirmation, paused, pauseSeconds }) {
   if (snsConfirmation === "pending") return badge("awaits confirmation", "warning");
   if (snsConfirmation === "unsubscribed") return badge("unsubscribed", "warning");
-  return failure && h("span.problem", { title: failure }, failure);
+  const tone = paused || pauseSeconds ? "muted" : "problem";
+  return failure && h("span", { class: tone, title: failure }, failure);
 }
 
 /**

@@ -1,5 +1,6 @@
 // The flow diagram: topics, subscriptions, schedules and queues, with rates on the arrows.
 
+import { updateFailures } from "./attention.js";
 import { h } from "./dom.js";
 import { flowGraph, neighborhood } from "./flow_graph.js";
 import { boxHeight, layOut } from "./flow_layout.js";
@@ -213,7 +214,7 @@ export function flowView(context) {
     title: "Flow",
     async load(signal) {
       const inventory = await loadInventory(context, signal);
-      const schedules = await loadSchedules(context, signal);
+      const schedules = await updateFailures(context, await loadSchedules(context, signal), signal);
       boxes = flowGraph(inventory, schedules, context.rates, context.api.now());
       isPartial = inventory.isPartial;
     },

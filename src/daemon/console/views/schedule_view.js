@@ -1,5 +1,6 @@
 // The schedules of a namespace, and the dialogs that add and remove one.
 
+import { updateFailures } from "./attention.js";
 import { command } from "./command.js";
 import { openAction } from "./dialog.js";
 import { h } from "./dom.js";
@@ -110,7 +111,7 @@ function columns(context) {
     { title: "Sent", class: "number", cell: (row) => number(row.sentMsgNum) },
     { title: "Missed", class: "number", cell: (row) => number(row.missedMsgNum) },
     {
-      title: "Last error",
+      title: "Error",
       class: "wraps",
       cell: ({ failure }) => (failure ? h("span.problem", failure) : none),
     },
@@ -141,7 +142,7 @@ export function scheduleView(context) {
   return {
     title: "Schedules",
     async load(signal) {
-      schedules = await loadSchedules(context, signal);
+      schedules = await updateFailures(context, await loadSchedules(context, signal), signal);
     },
     draw: () => [
       heading({

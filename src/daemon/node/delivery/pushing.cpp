@@ -140,11 +140,14 @@ void Pushing::test(broker::Namespace space, const broker::SubscriptionView& subs
     aimed.confirmation = subscription.attributes.confirmation;
     aimed.links = subscription.attributes.links;
     aimed.old_secret = subscription.old_secret;
-    const bool has_failed = !subscription.failure.empty();
-    loops_.post([this, space, aimed, has_failed, done = std::move(done)] {
+    // An endpoint may take the test and still reject the message that waits for a retry.
+    const auto& backlog = subscription.queue;
+    const bool may_clear = !subscription.failure.empty() &&
+                           backlog.ready + backlog.in_flight + backlog.retrying.value_or(0) == 0;
+    loops_.post([this, space, aimed, may_clear, done = std::move(done)] {
         const auto begun = clock_.steady();
         auto letter = push::test_letter(aimed, clock_.wall());
-        const auto answered = [this, space, aimed, has_failed, done, begun,
+        const auto answered = [this, space, aimed, may_clear, done, begun,
                                sent = letter ? push::shown(*letter) : broker::Tested{}](
                                   const Result<net::HttpClient::Response>& response) {
             auto tested = sent;
@@ -154,7 +157,7 @@ void Pushing::test(broker::Namespace space, const broker::SubscriptionView& subs
             tested.took =
                 std::chrono::duration_cast<std::chrono::milliseconds>(clock_.steady() - begun);
             const auto reply = [done, tested] { done({broker::Reply{tested}, {}}); };
-            if (!has_failed || !tested.failure.empty()) return reply();
+            if (!may_clear || !tested.failure.empty()) return reply();
             clear_failure(space, aimed.queue, reply);
         };
         if (!letter) return answered(tl::unexpected(letter.error()));
