@@ -76,11 +76,11 @@ export const always = {
 
 export const fullRunOnly = {
   async "Cluster names the other nodes when its own has died"(test) {
-    const nodes = await growCluster(test, [], 2);
+    const nodes = await growCluster(test, [], 1);
     const tab = await test.console(nodes[0]);
-    const later = await test.console(nodes[1]);
     await tab.go("/cluster");
     await growCluster(test, nodes, 3);
+    const later = await test.console(nodes[1]);
     await tab.shows(tab.card("Nodes"), "Node 3");
     await nodes[0].kill();
     const [first, second, third] = nodes.map(({ ports }) => `:${new URL(ports.endpoint).port}`);
