@@ -117,7 +117,7 @@ export const fullRunOnly = {
     await broker.shell(`cmq queue create jobs --results on
       printf '%s\\n' a b c d | cmq send jobs --lines --ticket night --detach`);
     const tab = await test.console(broker);
-    await withWorker(broker, "jobs --follow --jobs 2", async () => {
+    await withWorker(broker, "jobs --follow --parallel 2", async () => {
       const [first, second] = [await pidOf(broker, "a"), await pidOf(broker, "b")];
       await tab.go("/queues/jobs?ticket=night");
       await tab.showsRow("Running jobs", { Input: "a", "Running for": /^[1-9]\d*s$/ });
@@ -163,7 +163,6 @@ export const fullRunOnly = {
       eventually(async () => assert.doesNotMatch(await tab.dialog.innerText(), /No worker/)),
     );
     test.step("the worker has ended");
-    await broker.cmq("clock", "advance", "20s");
     await tab.shows(tab.dialog, "No worker");
     await tab.button("Retry", tab.dialog).click();
     assert.match(await tab.notice(), /Queued 1 job.* No worker/);
