@@ -196,7 +196,8 @@ const rows = [
     cause: "cmq queue create q; cmq schedule add s go --every 1h --to q; cmq queue delete q --yes",
     async cure(broker) {
       await broker.cmq("clock", "advance", "1h");
-      await eventually(async () => assert.match(await broker.cmq("schedule", "list"), /missing/));
+      const list = () => broker.cmq("schedule", "list", "-o", "json");
+      await eventually(async () => assert.match(await list(), /missing/));
       await broker.cmq("queue", "create", "q");
     },
   })),
@@ -249,7 +250,7 @@ const rows = [
     "/cluster",
     `cd own; sed -i 's,identity/certificate.pem,brief.pem,' cmq.yaml
     openssl req -x509 -key identity/key.pem -subj /CN=localhost -days 2 -out brief.pem \\
-      -addext subjectAltName=IP:127.0.0.1 -CA identity/ca.pem -CAkey identity/ca_key.pem`,
+      -addext subjectAltName=IP:127.0.0.1 # The broker would renew one from its own CA.`,
   ),
   configuredRow(
     "cluster-changed",
