@@ -206,14 +206,47 @@ TEST_SUITE("unit/flow") {
         CHECK(it.print(1).empty());
         CHECK(it.pass(9s).empty());
         CHECK(it.pass(1s) == "extend 1, extend 2");
-        CHECK(it.step(Confirmed{{1}}) == "delete 1");
-        CHECK(it.deleted() == "start 2");
+        CHECK(it.step(Confirmed{{1}}) == "delete 1, start 2");
+        CHECK(it.deleted().empty());
         CHECK(it.print(1).empty());
         CHECK(it.step(ReaderIs::gone) == "finish");
         CHECK(it.finished() == "release 2");
         CHECK(it.released() == "exit");
         CHECK(it.error.value_or(Error{}).message ==
               "1 message was printed but not read; it went back to the queue");
+    }
+
+    SCENARIO("a pipe is fed while a delete is under way, and later deletes gather behind it") {
+        auto queue = plain_queue();
+        queue.attributes.fifo = true;
+        WHEN("the queue is FIFO") {}
+        WHEN("it is not") { queue.attributes.fifo = false; }
+        Script it({.end = End::after(4, {}), .is_paced = true}, queue);
+        it.pass();
+        CHECK(it.deliver(4) == "start 1");
+        CHECK(it.print(1, {1}) == "delete 1, start 2");
+        CHECK(it.print(1, {2}) == "start 3");
+        CHECK(it.print(1, {3}) == "start 4");
+        CHECK(it.print(1, {4}) == (queue.attributes.fifo ? "" : "delete 2..4"));
+        CHECK(it.deleted() == (queue.attributes.fifo ? "delete 2..4" : ""));
+        CHECK(it.deleted() == "finish");
+        CHECK(it.finished() == "exit");
+        CHECK(!it.error);
+    }
+
+    SCENARIO("gathered deletes are sent after the consumer has stopped, and after a failed one") {
+        Script it({.end = End::after(3, {}), .is_paced = true});
+        it.pass();
+        it.deliver(3);
+        it.print(1, {1});
+        it.print(1, {2});
+        it.print(1);
+        CHECK(it.step(Signalled{}) == "finish");
+        CHECK(it.finished() == "release 3");
+        CHECK(it.released().empty());
+        CHECK(it.answer<Deleted, Delete>(fail(Code::unknown_outcome, "")) == "delete 2");
+        CHECK(it.deleted() == "exit");
+        CHECK(it.state().holding.undeleted == 1);
     }
 
     SCENARIO("the window widens with each full answer, where the queue and the bytes allow it") {

@@ -82,24 +82,41 @@ void stop_at_kept_message(State& state) {
                          state.rules.queue));
 }
 
-void delete_passed(State& state, const std::vector<Key>& keys) {
+/// Returns true, too, while the queue's settings are unknown.
+bool may_be_fifo(const State& state) { return !state.queue || state.queue->attributes.fifo; }
+
+/// Sends the deletes that are due. Without a window they use the slot's own connection, unless they
+/// would keep the slot from feeding its pipe. They then gather behind the delete that is under way.
+/// The last ones of a batch do not wait, except in a FIFO queue: a crash there must not bring back
+/// a message whose successor is gone.
+void send_deletes(State& state) {
+    auto& holding = state.holding;
     const auto& slot = state.slots.front();
+    const bool has_window = state.prefetch.window > 1;
+    const bool feeds_pipe = state.rules.is_paced && load(state, slot) > slot.count(Phase::settling);
+    const bool gathers = !has_window && state.rules.is_paced && (feeds_pipe || may_be_fifo(state));
+    if (gathers && holding.deletes > 0) return;
+    const auto keys = std::exchange(holding.due, {});
     const std::size_t most = has_long_batches(state) ? long_batch_max : batch_max;
     const bool is_alone =
-        state.prefetch.window == 1 && slot.tasks + slot.asked == 0 && keys.size() <= most;
+        !has_window && !feeds_pipe && slot.tasks + slot.asked == 0 && keys.size() <= most;
     for (std::size_t first = 0; first < keys.size(); first += most) {
         const auto some = std::span(keys).subspan(first, std::min(most, keys.size() - first));
         Delete task;
         task.keys.assign(some.begin(), some.end());
         task.handles.reserve(some.size());
-        for (const auto key : some) {
-            auto& held = state.table.at(key);
-            set_phase(state, held, Phase::settling);
-            task.handles.push_back(held.message->handle);
-        }
+        for (const auto key : some) task.handles.push_back(state.table.at(key).message->handle);
         if (is_alone) task.next = claim_with_delete(state, 0, keys.size());
+        ++holding.deletes;
         give(state, is_alone ? Lane::slot : Lane::settles, 0, std::move(task));
     }
+}
+
+void delete_passed(State& state, const std::vector<Key>& keys) {
+    if (keys.empty()) return;
+    for (const auto key : keys) set_phase(state, state.table.at(key), Phase::settling);
+    state.holding.due.insert(state.holding.due.end(), keys.begin(), keys.end());
+    send_deletes(state);
 }
 
 /// Deletes those of `keys` that have returned although the work on them was done.
@@ -137,8 +154,8 @@ std::uint32_t room_in_output(const State& state, const Slot& slot) {
     if (state.rules.keeps)
         return unread < unread_max || !state.rules.end.is_stream() ? state.rules.batch : 0;
     const auto passed = state.holding.passed;
-    // Without a window, each step waits for the commit of its delete.
-    const auto step_max = state.prefetch.window == 1 ? receive_size(state) : batch_max;
+    // The deletes of a FIFO queue go one at a time, so a batch in one step may save a round trip.
+    const auto step_max = may_be_fifo(state) ? receive_size(state) : batch_max;
     const auto step = std::clamp<std::uint64_t>(passed / trust, 1, step_max);
     const auto most = std::clamp<std::uint64_t>(passed / (2 * trust), step, unread_max);
     return unread + step <= most ? static_cast<std::uint32_t>(step) : 0;
@@ -319,6 +336,7 @@ void reject(State& state, const std::vector<Rejected>& messages) {
 void on(State& state, std::uint32_t slot, Deleted&& answer) {
     const auto& task = answer.task;
     const bool runs = state.rules.use == Rules::Use::run;
+    if (!runs) --state.holding.deletes;
     if (answer.refused) end_outage(state);
     std::vector<Error> errors;
     std::vector<Key> others;  // deliveries that may have arrived before this answer
@@ -336,6 +354,7 @@ void on(State& state, std::uint32_t slot, Deleted&& answer) {
     }
     if (!runs && !errors.empty()) report_undeleted(state, errors.size(), errors.front());
     delete_returned(state, others);
+    send_deletes(state);
     note_next(state, slot, answer);
 }
 

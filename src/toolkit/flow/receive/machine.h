@@ -19,6 +19,7 @@
 // - Each lease that is due for renewal has its turn in the table, no later than that time.
 // - Only a drain remembers started messages, and only a drain holds returned ones.
 // - Only a consumer that prints or forwards prefetches.
+// - A delete is held back only while another one is pending, whose answer sends it.
 // - A run of a plain batch has several messages only if all may share it, and none waits behind it.
 // - A job that must run alone starts only when no other message is requested, waiting or running.
 // - Only a running job with one message is watched for a cancel, and it is asked about in time.
@@ -200,6 +201,8 @@ struct Holding {
     std::uint64_t passed = 0, undeleted = 0, unread = 0;
     std::uint64_t skipped = 0;  // uncommitted transactions, which are held instead of forwarded
     bool is_release_unanswered = false;
+    std::vector<Key> due{};     // printed or forwarded messages whose delete is not yet sent
+    std::uint32_t deletes = 0;  // pending requests that delete such messages
 };
 
 /// The results of the programs that are run for the messages. outcomes.cpp changes it.
