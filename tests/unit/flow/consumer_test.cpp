@@ -692,6 +692,25 @@ TEST_SUITE("unit/flow") {
         CHECK(it.broker.deleted == numbered_bodies(2));
     }
 
+    SCENARIO("a queue that limits attempts never has more than 128 messages in flight") {
+        simulation::for_seeds(8, [](std::uint64_t seed) {
+            INFO("SEED=", seed);
+            ConsumerRun it({.messages = 600, .lease = 30, .max_receives = 1}, seed);
+            it.options.end = seed % 2 == 0 ? End::when_drained(0) : End::when_empty(0s);
+            if (seed % 4 < 2) it.output.pipe_to_reader(1ms);
+            std::size_t most = 0;
+            it.options.after_step = [&most, check = it.options.after_step](const auto& state,
+                                                                           const auto& actions) {
+                check(state, actions);
+                most = std::max(most, state.table.all().size());
+            };
+            CHECK(!it.run());
+            CHECK(most == 128);
+            CHECK(it.output.lines == it.broker.stored);
+            CHECK(sorted(it.broker.deleted) == sorted(it.broker.stored));
+        });
+    }
+
     SCENARIO("a stream has many requests under way, also with --follow") {
         for (const auto& end : {End::when_drained(0), End::never()}) {
             ConsumerRun it({.messages = 8'000, .lease = 30});

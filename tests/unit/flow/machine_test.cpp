@@ -284,7 +284,8 @@ TEST_SUITE("unit/flow") {
             Script it({.end = End::never()}, queue);
             it.pass();
             std::size_t batches = 0;
-            for (; batches < 200 && it.pending<Receive>() > 0; ++batches) it.deliver(16);
+            for (; batches < 200 && it.pending<Receive>() > 0; ++batches)
+                it.deliver(16, 9'000);  // too large for long batches
             CHECK(batches == row.batches);
         }
     }
@@ -295,7 +296,7 @@ TEST_SUITE("unit/flow") {
             std::size_t bytes, longest, messages;
         };
         for (const auto& row : {Row{600, 0, 1, 128, 8'192}, Row{2, 0, 1, 16, 256},
-                                Row{600, 5, 1, 16, 128}, Row{600, 0, 16'000, 16, 512}}) {
+                                Row{600, 5, 16'000, 16, 128}, Row{600, 0, 16'000, 16, 512}}) {
             auto queue = plain_queue();
             queue.attributes.visibility_timeout = row.visibility_timeout;
             queue.attributes.max_receives = row.max_receives;
@@ -348,6 +349,29 @@ TEST_SUITE("unit/flow") {
             it.deliver(row.count, row.bytes);
             it.pass(row.printing);
             CHECK(it.print(row.count, it.oldest<Start>().keys) == row.next);
+        }
+    }
+
+    SCENARIO("one long receive replaces a narrow window, and waits for the deletes before it") {
+        struct Row {
+            std::uint64_t ready;
+            int max_receives;
+            std::size_t bytes;
+            const char *after_answer, *after_delete;
+        };
+        for (const auto& row : {Row{999, 5, 1, "start 1..16", "receive 128"},
+                                Row{100, 0, 1, "start 1..16", "receive 84"},
+                                Row{144, 0, 8'000, "start 1..16", "receive 128"},
+                                Row{145, 0, 1, "start 1..16, receive 16", "receive 16"},
+                                Row{999, 5, 8'200, "start 1..16, receive 16", "receive 16"}}) {
+            CAPTURE(row.ready);
+            auto queue = plain_queue();
+            queue.attributes.max_receives = row.max_receives;
+            Script it({.end = End::when_drained(row.ready)}, queue);
+            it.pass();
+            CHECK(it.deliver(16, row.bytes) == row.after_answer);
+            CHECK(it.print(16, it.oldest<Start>().keys) == "delete 1..16");
+            CHECK(it.deleted() == row.after_delete);
         }
     }
 

@@ -73,13 +73,16 @@ std::optional<Duration> next_wait(const State& state, const Slot& slot) {
                                left_until(state, state.ending.deadline)});
 }
 
+bool limits_attempts(const broker::Attributes& queue) {
+    return queue.max_receives > 0 || queue.results;
+}
+
 /// If we die, the messages in the window lose an attempt, and those that a target has stored may be
 /// sent again. A wide window also takes long to release, which a short lease does not allow.
 std::size_t widest_window(const State& state) {
-    if (!state.queue || !may_run_ahead(*state.queue)) return 1;
+    if (!state.queue || !may_run_ahead(*state.queue) || state.prefetch.is_flowing) return 1;
     const auto& its = state.queue->attributes;
-    if (its.max_receives > 0 || its.results || state.rules.use == Rules::Use::forward)
-        return narrow_window;
+    if (limits_attempts(its) || state.rules.use == Rules::Use::forward) return narrow_window;
     const auto seconds =
         static_cast<std::size_t>(std::max<std::int64_t>(its.visibility_timeout, 1));
     return std::min(has_long_batches(state) ? long_window : wide_window, narrow_window * seconds);
@@ -126,13 +129,17 @@ bool may_be_cut(std::size_t bytes) {
     return bytes + broker::max_message_bytes.most > broker::answer_bytes_max;
 }
 
-/// Returns whether an answer with `count` messages of `bytes` in total calls for long receives from
-/// a FIFO queue. As with a window, a long batch of such messages fills half an answer at most.
-bool shows_fifo_flow(const State& state, std::size_t count, std::size_t bytes) {
+/// Returns whether an answer with `count` messages of `bytes` in total calls for single long
+/// receives. They take the place of a window that could not hold more, and save its connections and
+/// round trips. As with a window, a long batch of such messages fills half an answer at most.
+bool shows_flow(const State& state, std::size_t count, std::size_t bytes) {
+    static_assert(narrow_window * batch_max == long_batch_max);
     if (!has_long_batches(state) || count < batch_max) return false;
     const auto& its = state.queue->attributes;
-    return its.fifo && its.max_in_flight == 0 && its.rate == 0 &&
-           2 * bytes * long_batch_max <= broker::answer_bytes_max * count;
+    const bool is_rest_short =
+        state.prefetch.window == 1 && wanted(state) <= count + long_batch_max;
+    return (its.fifo || limits_attempts(its) || is_rest_short) && its.max_in_flight == 0 &&
+           its.rate == 0 && 2 * bytes * long_batch_max <= broker::answer_bytes_max * count;
 }
 
 /// Widens the prefetch window by the `count` messages of a receive, if that has got all it `asked`
@@ -163,7 +170,7 @@ void accept(State& state, std::uint32_t slot, std::uint32_t asked,
     if (kind == Batch::ahead && state.prefetch.has_gap) kind = Batch::surplus;
     // What a slow output leaves of a long batch goes back, so that it blocks no FIFO group.
     if (kind == Batch::awaited && messages.size() > batch_max) kind = Batch::ahead;
-    state.prefetch.is_fifo_flowing = shows_fifo_flow(state, messages.size(), bytes);
+    state.prefetch.is_flowing = shows_flow(state, messages.size(), bytes);
     resize_window(state, asked, messages.size(), bytes);
     arrive(state, slot, std::move(messages), leased, kind);
 }
@@ -180,7 +187,7 @@ Duration rest_of_wait(const State& state) {
 std::uint32_t receive_size(const State& state) {
     const auto& prefetch = state.prefetch;
     const bool is_long = (prefetch.window >= long_receives_from && has_long_batches(state)) ||
-                         (prefetch.is_fifo_flowing && prefetch.keeps_up);
+                         (prefetch.is_flowing && prefetch.keeps_up);
     return is_long ? long_batch_max : std::min(state.rules.batch, batch_max);
 }
 
@@ -260,7 +267,7 @@ void on(State& state, std::uint32_t slot, Lane lane, Received&& answer) {
     if (messages)
         return accept(state, slot, count, *std::move(messages), state.now, Batch::awaited);
     state.prefetch.window = 1;
-    state.prefetch.is_fifo_flowing = false;
+    state.prefetch.is_flowing = false;
     // The next receive meets an error again.
     if (is_ahead || is_needless || !is_running(state)) return;
     if (!is_empty) return note_failure(state, messages.error());

@@ -9,7 +9,7 @@
 //
 // Each parallel worker ("slot") handles one batch at a time, and then receives the next. A worker
 // that prints or forwards also prefetches batches, if the queue's settings allow it. One that
-// prints a FIFO queue takes long batches instead.
+// prints takes one long batch at a time instead, where a window could not hold more.
 //
 // These invariants hold after each step, and tests/unit/flow/machine_invariants.h asserts them:
 // - A slot's counts and its list of waiting messages agree with the table.
@@ -131,9 +131,10 @@ struct Prefetch {
     std::uint32_t window = 1;  // in batches of Rules::batch, even if a receive asks for more
     /// Prefetching would reorder messages: some were released, or did not fit a broker response.
     bool has_gap = false;
-    /// The last answer of a FIFO queue had a batch of small messages. One long receive then takes
-    /// the place of a window, since a group delivers nothing while its messages are in flight.
-    bool is_fifo_flowing = false;
+    /// The last answer had a batch of small messages, and one long receive takes the place of a
+    /// window: a FIFO group delivers nothing while its messages are in flight, the queue limits
+    /// attempts, or little is left to ask for.
+    bool is_flowing = false;
 };
 
 /// Whether the broker serves the consumer. All requests except renewals share one time limit, which
