@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [programs, upgrade, asan, tsan, chaos, amazon, amazon-tools, pipeline, streams, run, shop, expect, differential, crowds, history, console, simulation, gcc-syntax, gcc, newest, dockerfile, costs, analyzer]
+        part: [programs, upgrade, asan, tsan, chaos, amazon, amazon-tools, pipeline, streams, run, shop, expect, differential, crowds, history, followers, console, simulation, gcc-syntax, gcc, newest, dockerfile, costs, analyzer]
     runs-on: ubuntu-24.04
     container:
       image: debian:12

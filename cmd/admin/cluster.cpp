@@ -42,6 +42,17 @@ using Json = nlohmann::ordered_json;
 
 Json or_null(const std::string& text) { return text.empty() ? Json() : Json(text); }
 
+std::optional<std::uint64_t> ack_us_of(const client::ClusterNode& node) {
+    return node.health ? node.health->ack_us : std::nullopt;
+}
+
+/// Returns the cell of the column ACK: with a unit in a table, and in microseconds for a template.
+Value ack_cell(const client::ClusterNode& node, Format format) {
+    const auto time = ack_us_of(node);
+    if (!time) return {};
+    return format == Format::table ? Value{diagnosis::ack_text(*time)} : Value{*time};
+}
+
 Json to_json(const client::ClusterNode& node) {
     return {{"id", node.id},
             {"number", node.number},
@@ -100,6 +111,7 @@ void print_json(std::ostream& out, const client::ClusterDetails& cluster) {
             shown["shard"] = node.shard == 0 ? Json() : Json(node.shard);
             shown["duty"] = node.duty;
         }
+        if (const auto time = ack_us_of(node)) shown["ack_us"] = *time;
         if (broker::is_following_node(node)) shown["backup"] = backup_json(node);
         json["nodes"].push_back(std::move(shown));
     }
@@ -133,9 +145,11 @@ const std::vector<Column> cluster_columns{{"id", "ID", 0, true},
                                           {"address", "PEERS", 0, true},
                                           {"newest_format", "NEWEST FORMAT", 0, true},
                                           {"shard", "SHARD"},
-                                          {"duty", "DUTY"}};
+                                          {"duty", "DUTY"},
+                                          {"ack_us", "ACK"}};
 
-/// The last two columns are left out while every node holds a copy, unless a template may ask.
+/// SHARD and DUTY are left out while every node holds a copy, unless a template may ask. Plain
+/// lines lack ACK, because scripts count their fields.
 Table table_of(const client::ClusterDetails& cluster, Format format) {
     Table table{"nodes", cluster_columns, {}};
     for (auto node : cluster.nodes) {
@@ -149,13 +163,13 @@ Table table_of(const client::ClusterDetails& cluster, Format format) {
                               shows_backup ? Value{} : Value{node.in_sync}, or_none(node.progress),
                               or_none(node.zone), or_none(node.endpoint), or_none(node.address),
                               node.newest_format, node.shard == 0 ? Value{} : Value{node.shard},
-                              node.duty});
+                              node.duty, ack_cell(node, format)});
     }
     if (cluster.settings.replicas == 0 && format != Format::pattern) {
-        table.columns.resize(table.columns.size() - 2);
-        for (auto& row : table.rows) row.resize(table.columns.size());
+        table.columns.erase(table.columns.end() - 3, table.columns.end() - 1);
+        for (auto& row : table.rows) row.erase(row.end() - 3, row.end() - 1);
     }
-    table.plain_columns = table.columns.size();
+    table.plain_columns = table.columns.size() - 1;
     return table;
 }
 
@@ -229,7 +243,11 @@ struct ClusterStatus final : Command {
             "raised automatically once every node runs a release that supports a newer one. NEWEST "
             "FORMAT is the latest version that each node supports, or 0 if the node has not "
             "reported it yet. Plain output has one line per node, with the table's columns "
-            "separated by tabs.");
+            "except ACK, separated by tabs.");
+        arguments.about(
+            "ACK is the median time that a follower took to acknowledge its leader's writes in the "
+            "last ten seconds, including its disk sync. An idle leader times its heartbeats "
+            "instead. JSON and templates have it as ack_us, in microseconds.");
         arguments.about(
             "A warning is printed for each node whose state differs from the other replicas, and "
             "for each zone whose loss would cause an outage. Warnings follow the table; with plain "
@@ -254,11 +272,9 @@ struct ClusterStatus final : Command {
         auto options = CMQ_TRY(context.client_options());
         options.patience = std::chrono::seconds{2};  // it may be asked because there is no leader
         auto client = CMQ_TRY(client::Client::open(std::move(options)));
-        auto cluster = client.admin().cluster();
-        // Only a continuous backup itself knows its lag.
-        if (cluster &&
-            std::ranges::any_of(cluster->nodes, broker::is_following_node<client::ClusterNode>))
-            cluster = client.admin().survey_cluster();
+        // Only a survey has the times that each leader measures, and the lag of continuous backups.
+        const auto cluster = form.format == Format::plain ? client.admin().cluster()
+                                                          : client.admin().survey_cluster();
         if (!cluster) return tl::unexpected(cluster.error());
         if (form.format == Format::json) {
             print_json(context.out, *cluster);

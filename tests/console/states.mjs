@@ -12,7 +12,7 @@ const withoutRow = {
   "about past events": "messages-dropped requests-refused wrong-signatures",
   "needs several nodes": `replica-differs node-down node-behind zone-critical versions-differ
     link-broken settings-differ replicas-unset backup-key-revoked backup-blocked backup-gone
-    backup-behind`,
+    backup-behind follower-slow`,
   "needs shards": `shard-down shard-recovering shard-full shard-short split-waits no-spare
     outbox-blocked outbox-backlog`,
   "needs a backlog of 50 million messages or 5 GiB": "backlog-fills",

@@ -26,6 +26,7 @@ COVERED_BY_METRICS = ["node-down", "shard-down", "shard-recovering"]
 # The labels of the metrics that may have no sample on a new broker.
 UNSAMPLED = {
     "cmq_findings": ["finding", "severity"],
+    "cmq_follower_ack_seconds": ["follower"],
     "cmq_link_seconds": ["from", "to", "state"],
     "cmq_namespace_(quota|throttled_total)": ["namespace", "name", "resource"],
     "cmq_queue_dropped_total": ["namespace", "queue", "reason"],

@@ -369,6 +369,7 @@ void fields(auto& visit, Extends<NodeHealth> auto& health) {
     visit("certificate_expires", health.certificate_expires, Shown::seconds);
     visit("backup_state", health.backup_state, Shown::if_set);
     visit("backup_lag_ms", health.backup_lag);
+    visit("ack_us", health.ack_us);
 }
 
 void fields(auto& visit, Extends<NodeView> auto& node) {

@@ -166,6 +166,16 @@ struct PeerLink {
     std::chrono::seconds age{0};  // how long it has been up, or down
 };
 
+/// How long a follower takes to acknowledge, as its leader measures it (engine/core/ack_times.h).
+struct FollowerTime {
+    NodeId node{};
+    std::uint64_t ack_us = 0;
+    std::uint64_t majority_us = 0;     // the time that a majority takes; 0: unknown
+    std::chrono::seconds slow_for{0};  // how long it has been far slower than that
+
+    bool operator==(const FollowerTime&) const = default;
+};
+
 /// What only the node itself knows (node/monitor/health_survey.h).
 struct NodeHealth {
     std::uint64_t disk_free_bytes = 0;
@@ -194,6 +204,9 @@ struct NodeHealth {
     std::vector<PeerLink> links{};
     std::vector<RecentRefusal> failed_lookups{};  // of missing queues; only for DescribeFlow
     std::uint64_t unfired_faults = 0;  // faults that no request has met; only for DescribeActivity
+    std::vector<FollowerTime> followers{};  // only of a leader
+    /// This node's time in its leader's `followers`; the node that the client asked fills it in.
+    std::optional<std::uint64_t> ack_us{};
 };
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.

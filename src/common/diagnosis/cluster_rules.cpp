@@ -309,6 +309,31 @@ void check_member(Report& report, const NodeView& node, const std::set<LinkEnds>
              "systemctl restart cmq   # there, after an upgrade"});
 }
 
+/// Names the followers of `leader` that delay its answers. One that is not in sync delays none, and
+/// with `--copies majority` no slow follower does.
+void check_followers(Report& report, const broker::NodeHealth& leader) {
+    const auto copies = leader.settings.find("cluster.copies");
+    if (copies != leader.settings.end() && copies->second == "majority") return;
+    const auto& nodes = report.facts.cluster.nodes;
+    for (const auto& follower : leader.followers) {
+        const auto node = std::ranges::find(nodes, follower.node, &NodeView::id);
+        if (follower.slow_for < std::chrono::minutes{1} || node == nodes.end() || !node->in_sync ||
+            broker::is_backup_node(*node))
+            continue;
+        report.add(about_node(
+            *node,
+            {"follower-slow",
+             node_title(*node) + " takes " + ack_text(follower.ack_us) +
+                 " to acknowledge, and a majority " + ack_text(follower.majority_us),
+             "every change waits for it; the usual causes are a distant zone, a slow disk and a "
+             "busy "
+             "machine",
+             "cmq cluster status   # move or repair that node; or run all nodes with --copies "
+             "majority, at the price that an acknowledged message may be on fewer disks: two of "
+             "three"}));
+    }
+}
+
 void check_shared_settings(Report& report) {
     std::map<std::string, std::map<std::string, std::vector<std::string>>> nodes_by_key_and_value;
     for (const auto& node : report.facts.cluster.nodes)
@@ -392,6 +417,11 @@ Findings warnings_about(const ClusterView& cluster) {
     return warnings;
 }
 
+std::string ack_text(std::uint64_t microseconds) {
+    const auto tenths = (microseconds + 99) / 100;
+    return std::to_string(tenths / 10) + '.' + std::to_string(tenths % 10) + "ms";
+}
+
 Finding cut_off_warning(const NodeView& node) {
     return {"node-down",
             node_title(node) + " (" + node.endpoint + ") runs, but is cut off from its leader",
@@ -411,6 +441,8 @@ void check_cluster(Report& report) {
             check_health(report, node, *node.health);
         if (!is_operator || node.id == NodeId{}) continue;
         check_member(report, node, broken);
+        if (node.health && node.role == broker::NodeRole::leader)
+            check_followers(report, *node.health);
         ++members;
     }
     if (!is_operator) return;

@@ -10,6 +10,7 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <string>
 #include <string_view>
@@ -84,6 +85,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"quota-reached", "suggestion"},
     {"no-subscriber", "suggestion"},
     {"rewind-short", "suggestion"},
+    {"follower-slow", "suggestion"},
     {"no-spare", "suggestion"},
     {"replicas-unset", "suggestion"},
     {"keys-too-wide", "suggestion"},
@@ -120,6 +122,9 @@ std::size_t spares_up(const broker::ClusterView& cluster);
 Findings warnings_about(const broker::ClusterView& cluster);
 /// Returns the `node-down` warning, worded for a node that runs but is cut off from its leader.
 Finding cut_off_warning(const broker::NodeView& node);
+
+/// Formats a time to acknowledge, rounded up to a tenth of a millisecond. Example: "20.4ms".
+std::string ack_text(std::uint64_t microseconds);
 
 /// Describes, for warnings, a node that runs `cmq backup --follow`: its address, number and access
 /// key name. Example: "the continuous backup at 10.1.0.5:7900 (node 2, key ann)".

@@ -691,6 +691,7 @@ GroupFigures Group::figures() const {
     figures.commit = raft.commit.value;
     figures.secured = raft::secured(raft).value;
     figures.copies_in_sync = raft::copies_in_sync(raft, context_.now());
+    if (figures.leads) figures.followers = consensus_.ack_times().published();
     if (leading_) figures.clock_error = context_.time.own_error();
     if (leading_)
         figures.wall_ahead = std::chrono::floor<std::chrono::milliseconds>(

@@ -254,6 +254,9 @@ broker::NodeHealth Node::Parts::health() const {
     own.files_checked_ago =
         std::chrono::ceil<std::chrono::milliseconds>(clock.steady() - figures.files_checked_at);
     if (neighbours) own.links = neighbours->peer_links();
+    // A node that does not know format 22 would misread the list.
+    if (figures.group.followers && figures.group.format >= broker::format_22)
+        own.followers = *figures.group.followers;
     if (options.copy_guard) options.copy_guard->describe(own, clock.wall());
     return own;
 }

@@ -479,6 +479,16 @@ inline std::vector<Case> about_nodes() {
          },
          [](Site& s) { s.set_link(2, 3, false, 10s); }, "journalctl -u cmq -g link_down",
          [](Site& s) { s.set_link(2, 3, true, 0s); }},
+        {"follower-slow",
+         [](Site& s) {
+             s.node().role = broker::NodeRole::leader;
+             s.health().followers = {{NodeId{1}, 500, 500, 0s}, {NodeId{2}, 20'500, 500, 59s}};
+         },
+         [](Site& s) { s.health().followers.back().slow_for = 60s; }, "cmq cluster status",
+         [](Site& s) {
+             for (auto& node : s.cluster.nodes)
+                 node.health->settings["cluster.copies"] = "majority";
+         }},
         {"node-behind", [](Site& s) { s.node().lag = 1; },
          [](Site& s) { s.node().in_sync = false; }, "cmq cluster status",
          [](Site& s) { s.node().in_sync = true; }},

@@ -201,6 +201,7 @@
  * @property {number} [certificate_expires]
  * @property {string} [backup_state]
  * @property {number} [backup_lag_ms]
+ * @property {number} [ack_us] A follower's time to acknowledge.
  * @property {string} [backup_key_id]
  * @property {string} [backup_key_name]
  * @property {string} [backup_key_revoked]

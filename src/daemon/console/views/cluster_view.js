@@ -143,7 +143,7 @@ function linkBadges(node, diagnosis) {
 function nodeTile(node, now, diagnosis) {
   const { duty = "replica", disk_free_bytes: free, certificate_expires: expires } = node;
   const role = isBackup(node) ? "backup" : node.role;
-  const { backup_lag_ms: lag, disk_reserve_bytes: reserve } = node;
+  const { backup_lag_ms: lag, disk_reserve_bytes: reserve, ack_us: ack } = node;
   return h(
     "li.node",
     { key: node.id, class: node.state === "down" && !node.backup_state ? "down" : undefined },
@@ -160,6 +160,7 @@ function nodeTile(node, now, diagnosis) {
         "Lag",
         lag === undefined ? role !== "spare" && count(node.lag) : `${(lag / 1000).toFixed(1)} s`,
       ],
+      ["Acknowledges in", ack !== undefined && `${(Math.ceil(ack / 100) / 10).toFixed(1)} ms`],
       ["Key", isContinuousBackup(node) && backupKey(node)],
       [
         "Disk free",

@@ -45,21 +45,27 @@ bool Consensus::feeds(raft::NodeId node) const {
 }
 
 void Consensus::step(const raft::Input& input) {
-    auto output = raft::step(raft_, input, group_.now());
+    const auto now = group_.now();
+    if (const auto* received = std::get_if<raft::Received>(&input))
+        ack_times_.heard(received->message, now);
+    auto output = raft::step(raft_, input, now);
     if (!output.damaged.empty()) return group_.ports.fatal({Code::corrupt, output.damaged});
-    hand_out(std::move(output));
+    ack_times_.review(raft_, now);
+    hand_out(std::move(output), now);
 }
 
 void Consensus::tick() {
     if (const auto wake = raft::next_wake(raft_); wake && *wake <= group_.now()) step(raft::Tick{});
 }
 
-void Consensus::hand_out(raft::Output output) {
+void Consensus::hand_out(raft::Output output, Steady now) {
     if (output.install) return outcomes_.install(std::move(output));
     for (const auto& message : output.send) {
         if (checks_orderings(group_.options)) check_promise(raft_, message);
-        if (const auto* append = std::get_if<raft::Append>(&message.body))
+        if (const auto* append = std::get_if<raft::Append>(&message.body)) {
             group_.time.sent({message.term.value, append->round});
+            ack_times_.sent(message.to, *append, now);
+        }
         group_.ports.send(message);
     }
     write(output);  // second: a leader's entries take longer to reach other disks than its own

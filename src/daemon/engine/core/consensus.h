@@ -35,6 +35,7 @@ public:
     /// Whether this node leads, and feeds `node` as an incoming one.
     bool feeds(raft::NodeId node) const;
     unsigned writing() const { return static_cast<unsigned>(writing_.size()); }
+    const AckTimes& ack_times() const { return ack_times_; }
     /// Whether a follower may write these entries or bodies, after all that is not written yet.
     /// is_needed  the others may depend on it, so it may use two thirds of the floor
     bool has_room_for(const std::vector<raft::Entry>& entries, bool is_needed) const;
@@ -71,7 +72,7 @@ private:
     };
 
     bool takes_backup(raft::NodeId node) const;
-    void hand_out(raft::Output output);
+    void hand_out(raft::Output output, Steady now);
     void write(raft::Output& output);
     void load(const raft::Load& wanted);
     void load_in_turn(const raft::Load& wanted);
@@ -86,6 +87,7 @@ private:
     Callbacks<bool> confirms_;           // requests that must know whether we still lead
     std::map<raft::NodeId, JournalNote> low_disks_;
     std::map<raft::NodeId, PeerDisk> peer_disks_;
+    AckTimes ack_times_;
 };
 
 }  // namespace cmq::engine

@@ -9,6 +9,7 @@
 
 #include "broker/shards/shard_view.h"
 #include "broker/state.h"
+#include "engine/core/ack_times.h"
 #include "engine/core/callbacks.h"
 #include "engine/core/copy_pace.h"
 #include "engine/core/disk_space.h"
@@ -91,6 +92,7 @@ struct GroupFigures {
     bool has_caught_up = false;  // it follows, and its group can count on it for a majority
     Stamp time{};                // In development: the state time at `time_at`.
     Steady time_at{};
+    AckTimes::Published followers{};  // while we lead
 };
 
 struct GroupPorts {

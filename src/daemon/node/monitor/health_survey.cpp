@@ -26,6 +26,10 @@ void binary_fields(auto& visit, MaybeConst<PeerLink> auto& v) {
     visit(v.from, v.to, v.is_up, v.age);
 }
 
+void binary_fields(auto& visit, MaybeConst<FollowerTime> auto& v) {
+    visit(v.node, v.ack_us, v.majority_us, v.slow_for);
+}
+
 void binary_fields(auto& visit, MaybeConst<NodeHealth> auto& v) {
     auto expires = v.certificate_expires.value_or(Stamp{});
     visit(v.disk_free_bytes, v.disk_reserve_bytes, v.is_disk_low, expires);
@@ -44,6 +48,7 @@ void binary_fields(auto& visit, MaybeConst<NodeHealth> auto& v) {
     visit.assume(v.files_checked_ago, checked_ago);
     visit(v.backup_state, v.backup_lag, v.refused_keys, v.wrong_signatures, v.links,
           v.failed_lookups);
+    visit.marked(format_22, v.followers);
     visit.tail(v.unfired_faults);
 }
 
@@ -52,6 +57,16 @@ void binary_fields(auto& visit, MaybeConst<NodeHealth> auto& v) {
 namespace cmq::node {
 namespace {
 
+/// Gives each follower the time that its leader has measured.
+void add_ack_times(broker::ClusterView& view) {
+    for (const auto& leader : view.nodes) {
+        if (!leader.health || leader.role != broker::NodeRole::leader) continue;
+        for (const auto& follower : leader.health->followers)
+            for (auto& node : view.nodes)
+                if (node.id == follower.node && node.health) node.health->ack_us = follower.ack_us;
+    }
+}
+
 /// Each question writes to its own node of the view, and the last one to end passes the view on.
 struct HealthSurvey {
     broker::ClusterView view;
@@ -59,7 +74,9 @@ struct HealthSurvey {
     std::atomic<std::size_t> unanswered = 1;
 
     void end_question() {
-        if (--unanswered == 0) done({broker::Reply{std::move(view)}, {}});
+        if (--unanswered > 0) return;
+        add_ack_times(view);
+        done({broker::Reply{std::move(view)}, {}});
     }
 };
 

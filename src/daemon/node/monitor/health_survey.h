@@ -3,7 +3,8 @@
 //
 // The request is a fixed marker. The reply has the fields of broker::NodeHealth, encoded as in
 // base/fields.h; health_survey.cpp lists their order. It begins with the disk space and the expiry
-// time, and each later release may append fields.
+// time, and each later release may append fields. Those of format 22 are marked, and are sent only
+// once that format is in force.
 //
 // A node whose release does not know the request fails the call, and is shown without its health.
 #pragma once

@@ -81,6 +81,20 @@ void show_group(Registry& registry, const engine::Engine& engine) {
                    group([](const Figures& g) { return g.log_waits ? 1 : 0; }));
 }
 
+void show_followers(Registry& registry, const engine::Engine& engine) {
+    registry.gauge(
+        "cmq_follower_ack_seconds",
+        "Median time that a follower takes to acknowledge; only on its leader", [&engine] {
+            Samples samples;
+            const auto followers = engine.figures().group.followers;
+            if (!followers) return samples;
+            for (const auto& follower : *followers)
+                samples.push_back({{{"follower", std::to_string(broker::number_of(follower.node))}},
+                                   static_cast<double>(follower.ack_us) / 1e6});
+            return samples;
+        });
+}
+
 void show_state(Registry& registry, const engine::Engine& engine) {
     const auto state = [&engine](auto read) {
         return [&engine, read] { return one(read(engine.figures().group.state)); };
@@ -252,6 +266,7 @@ void ShardMetrics::set(ShardId own, broker::ClusterView view) {
 
 void show_engine(Registry& registry, const engine::Engine& engine) {
     show_group(registry, engine);
+    show_followers(registry, engine);
     show_state(registry, engine);
     registry.counted("cmq_log_commits_total", "Commits written to the log",
                      [&engine] { return one(engine.figures().log.commits); });
