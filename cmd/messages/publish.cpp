@@ -103,6 +103,7 @@ struct Publish final : Putting {
     /// Whether a message gets an envelope without --sns if a subscription wants one. Set by `pace`.
     Result<bool> may_wrap = false;
     std::unique_ptr<EnvelopeRoutes> routes;  // set by `pace`
+    bool shares_envelopes = false;  // Messages with envelopes can share a request. Set by `pace`.
 
     Publish()
         : Putting("publish", "Publish messages to a topic and print their ids",
@@ -133,16 +134,21 @@ struct Publish final : Putting {
         return {};
     }
 
+    bool has_envelopes() const { return is_sns || may_wrap.value_or(false); }
+
     Outbox::Target to() const override {
         const auto call = [this](auto bodies, const auto& options) {
             return call_for(bodies, options);
         };
-        return {.name = target,
-                .attempt = "publish to",
-                .call = call,
-                .kind = Error::Subject::topic,
-                .batch_max = is_sns || may_wrap.value_or(false) ? 1 : broker::batch.most,
-                .deduplicates = is_sns && broker::is_fifo_name(target)};
+        return {
+            .name = target,
+            .attempt = "publish to",
+            .call = call,
+            .kind = Error::Subject::topic,
+            .batch_max = has_envelopes() ? 1 : broker::batch.most,
+            .deduplicates = is_sns && broker::is_fifo_name(target),
+            .checks_follows = shares_envelopes,
+            .shares_requests = has_envelopes() ? std::optional(shares_envelopes) : std::nullopt};
     }
 
     Outbox::Pace pace(Context&, client::Client& client) override {
@@ -152,6 +158,12 @@ struct Publish final : Putting {
         if (is_sns && broker::is_fifo_name(target) && common.dedup_id.empty())
             if (const auto topic = client.topics().find(target))  // The broker checks it, too.
                 needs_dedup_id = !topic->attributes.dedup_by_content;
+        if (has_envelopes() && input.is_stream()) {
+            const auto format = client.format();
+            shares_envelopes = format && *format >= broker::format_22;
+            if (!format && client::may_pass(format.error()))
+                may_wrap = tl::unexpected(format.error());
+        }
         return Outbox::Pace::ahead;
     }
 
@@ -185,8 +197,8 @@ struct Publish final : Putting {
 
     Result<client::Call> call_for(std::span<const std::string> bodies,
                                   const client::SendOptions& options) const {
-        if (is_sns) return notifying(bodies, options);
         if (!may_wrap) return tl::unexpected(may_wrap.error());
+        if (is_sns) return notifying(bodies, options);
         if (!*may_wrap || !CMQ_TRY(routes->take(bodies.front(), options)))
             return client::publishing(target, bodies, options);
         auto call = notifying(bodies, options);

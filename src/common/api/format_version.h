@@ -109,6 +109,8 @@
 //     22  format_22: a message can be superseded, and then gets no further delivery
 //         an audit record keeps the name or description of the key that it is about
 //         automatic history, which counts towards no quota; TrimHistory
+//         ClearQueue::keeps_settings; the result of a purged job keeps its attempts
+//         a publish can follow another; the entries of a request can have envelopes
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

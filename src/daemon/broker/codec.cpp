@@ -174,6 +174,9 @@ Command with_bodies(Command command, std::size_t first, std::size_t count) {
     }
     if (auto* publish = std::get_if<Publish>(&command.action)) {
         publish->dedup_id = {};
+        publish->follows.clear();
+        publish->follows_group.reset();
+        publish->link_id = {};
         publish->has_envelope &= count == 2;
     }
     if (auto* deliver = std::get_if<DeliverOutbox>(&command.action)) deliver->messages.clear();

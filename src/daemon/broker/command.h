@@ -564,12 +564,18 @@ struct Publish {
     DedupBy dedup_by = DedupBy::id_and_content;
     /// There are two bodies: a message, and the same for Content::envelope. Since version 9.
     bool has_envelope = false;
+    // As in Send, since version 22. A publish that no subscription takes also leaves its link.
+    std::vector<std::string_view> follows{};
+    std::optional<std::string_view> follows_group{};
+    std::string_view link_id{};
 
     Traits traits() const {
         const bool is_for_sqs = dedup_by != DedupBy::id_and_content || has_envelope;
-        const auto format = properties.priority != 0 ? jobs_format
-                            : is_for_sqs             ? sqs_format
-                                                     : topic_format;
+        const bool is_chained = !follows.empty() || follows_group || !link_id.empty();
+        const auto format = is_chained                 ? format_22
+                            : properties.priority != 0 ? jobs_format
+                            : is_for_sqs               ? sqs_format
+                                                       : topic_format;
         const auto repetition = dedup_id.empty() ? Repetition::harmful : Repetition::no_effect;
         return Traits(format, repetition, Issuer::client, Cost::publish, Effect::enqueues, topic,
                       {&bodies, block}, Verb::send);

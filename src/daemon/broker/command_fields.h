@@ -242,6 +242,7 @@ void binary_fields(auto& visit, MaybeConst<Publish> auto& v) {
     property_fields(visit, v.properties, v.block);
     visit(v.bodies);
     visit.since(sqs_format, v.dedup_by, v.has_envelope);
+    visit.since(format_22, v.follows, v.follows_group, v.link_id);
 }
 
 void binary_fields(auto& visit, MaybeConst<Subscribe> auto& v) {

@@ -54,6 +54,25 @@ Decoded<std::vector<std::string_view>> bodies_of(const Fields& fields, Bodies ho
 /// errors  10350: too long.
 Decoded<std::string_view> dedup_id_of(const Fields& fields);
 
+/// Reads `follows`, `followsGroup` and `linkId`, which are ours, into a send or publish.
+/// errors  10350: too long.
+template <class Sending>
+Decoded<void> read_chain(const Fields& fields, Sending& send) {
+    if (const auto id = fields.find(broker::follows_field); id && !id->empty()) {
+        if (std::ssize(*id) > broker::dedup_id_bytes_max)
+            return refuse(Row::out_of_range, broker::follows_field);
+        send.follows.push_back(*id);
+        if (fields.names("followsGroup"))  // An empty value stands for no group.
+            send.follows_group = fields.find("followsGroup").value_or("");
+        if (send.follows_group.value_or("").size() > broker::group_bytes_max)
+            return refuse(Row::out_of_range, "followsGroup");
+    }
+    send.link_id = fields.find("linkId").value_or("");
+    if (std::ssize(send.link_id) > broker::dedup_id_bytes_max)
+        return refuse(Row::out_of_range, "linkId");
+    return {};
+}
+
 /// The group and the attributes of a message. errors  10360, 10390, and those of Fields::list.
 Decoded<broker::Properties> properties_of(const Fields& fields);
 

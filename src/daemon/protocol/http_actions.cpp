@@ -256,7 +256,8 @@ void add_trace(broker::Action& action, std::string_view trace_parent,
 
 bool has_entries(const Parsed& parsed) {
     const auto decode = parsed.action->decode;
-    return (decode == in::batch_send_message || decode == in::batch_publish_message) &&
+    return (decode == in::batch_send_message || decode == in::batch_publish_message ||
+            (decode == in::publish_message && action_name(parsed) == "SnsPublishMessage")) &&
            parsed.api == Api::legacy &&
            (parsed.fields->names("entry.0") || parsed.fields->names("entry.1"));
 }

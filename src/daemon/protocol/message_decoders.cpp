@@ -137,18 +137,7 @@ Decoded<Call> send(const Fields& fields, broker::Namespace space, Bodies how_man
         send.halt_after = CMQ_TRY(halt_after_of(fields));
     }
     send.dedup_id = CMQ_TRY(dedup_id_of(fields));
-    if (const auto id = fields.find(broker::follows_field); id && !id->empty()) {  // ours
-        if (std::ssize(*id) > broker::dedup_id_bytes_max)
-            return refuse(Row::out_of_range, broker::follows_field);
-        send.follows.push_back(*id);
-        if (fields.names("followsGroup"))  // An empty value stands for no group.
-            send.follows_group = fields.find("followsGroup").value_or("");
-        if (send.follows_group.value_or("").size() > broker::group_bytes_max)
-            return refuse(Row::out_of_range, "followsGroup");
-    }
-    send.link_id = fields.find("linkId").value_or("");  // ours
-    if (std::ssize(send.link_id) > broker::dedup_id_bytes_max)
-        return refuse(Row::out_of_range, "linkId");
+    CMQ_TRY(read_chain(fields, send));
     const auto counts = CMQ_TRY(batch_range_of(fields));
     send.bodies = CMQ_TRY(bodies_of(fields, how_many, counts));
     send.stream = CMQ_TRY(stream_of(fields));

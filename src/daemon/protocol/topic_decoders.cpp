@@ -46,6 +46,7 @@ Decoded<Call> publish(const Fields& fields, broker::Namespace space, Bodies how_
     broker::Publish publish;
     publish.topic = CMQ_TRY(topic_name(fields));
     publish.dedup_id = CMQ_TRY(dedup_id_of(fields));
+    CMQ_TRY(read_chain(fields, publish));
     publish.properties = CMQ_TRY(published_properties(fields));
     publish.bodies = CMQ_TRY(bodies_of(fields, how_many));
     return call_of(space, broker::Action{std::move(publish)});

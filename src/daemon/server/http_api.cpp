@@ -149,26 +149,42 @@ private:
         if (const auto named = protocol::named_namespace(parsed)) space = CMQ_TRY(resolve(*named));
         auto call = protocol::decode(parsed, space, request->header("User-Agent"));
         skips_faults = call && parsed.fields->find("skipFaults") == "true";
+        if (call && action == "SnsPublishMessage") CMQ_TRY(add_envelopes(*call, *parsed.fields));
         auto* command = call ? std::get_if<broker::Command>(&call->what) : nullptr;
         if (!command) return call;
         if (auto* one = std::get_if<broker::Subscribe>(&command->action))
             confirm_webhook(*one, one->to, parsed);
         if (auto* one = std::get_if<broker::SetSubscription>(&command->action); one && one->to)
             confirm_webhook(*one, *one->to, parsed);
-        if (action != "SnsPublishMessage") return call;
-        auto& publish = std::get<broker::Publish>(command->action);
+        return call;
+    }
+    /// Gives the message of an SnsPublishMessage its envelope, or each of its entries.
+    protocol::Decoded<void> add_envelopes(protocol::Call& call, const protocol::Fields& fields) {
+        if (auto* command = std::get_if<broker::Command>(&call.what))
+            return add_envelope(*command, fields);
+        if (service.router.format() < broker::format_22)
+            return tl::unexpected(protocol::wire_error({broker::Reason::format_too_old, {}}));
+        for (auto& [form, command] : *std::get<protocol::BatchEntries>(call.what)) {
+            const protocol::Fields own(form);
+            if (!command || own.find("envelope") == "false") continue;
+            if (const auto added = add_envelope(*command, own); !added)
+                command = tl::unexpected(added.error());
+        }
+        return {};
+    }
+    protocol::Decoded<void> add_envelope(broker::Command& command, const protocol::Fields& fields) {
+        auto& publish = std::get<broker::Publish>(command.action);
         const auto refusal = amazon::add_envelope(publish,
                                                   {amazon::uuid_of(random_bytes(16)),
-                                                   topic_arn(publish.topic, parsed),
+                                                   topic_arn(publish.topic, fields),
                                                    origin(),
                                                    {},
                                                    service.clock.wall()},
                                                   texts_);
         if (refusal) return tl::unexpected(protocol::wire_error(*refusal));
-        if (parsed.fields->find("compareContent") == "true" &&
-            publish.dedup_by == broker::DedupBy::id)
+        if (fields.find("compareContent") == "true" && publish.dedup_by == broker::DedupBy::id)
             publish.dedup_by = broker::DedupBy::id_and_content;
-        return call;
+        return {};
     }
     /// On a development broker, makes a webhook that asks for envelopes a confirmed subscription of
     /// SNS. Other brokers refuse that content.
@@ -180,13 +196,13 @@ private:
         const auto& key = *request->client;
         const amazon::LinkToken token{std::string(command.name), amazon::uuid_of(random_bytes(16)),
                                       key.id};
-        const amazon::Links links{topic_arn(command.topic, parsed),
+        const amazon::Links links{topic_arn(command.topic, *parsed.fields),
                                   token.signed_for(command.topic, key), origin()};
         command.attributes.links = texts_.emplace_front(links.text());
         command.attributes.confirmation = broker::confirmation::confirmed;
     }
-    std::string topic_arn(std::string_view topic, const protocol::Parsed& parsed) const {
-        const std::string region(parsed.fields->find("awsRegion").value_or("us-east-1"));
+    std::string topic_arn(std::string_view topic, const protocol::Fields& fields) const {
+        const std::string region(fields.find("awsRegion").value_or("us-east-1"));
         return amazon::Scope{region, api_.options_.account_id}.arn_of("sns", topic);
     }
     /// Returns the broker's address as the client knows it.

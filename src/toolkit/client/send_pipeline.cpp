@@ -28,11 +28,15 @@ void SendPipeline::ask(const Call& call) {
 void SendPipeline::gather(const Call& call, std::size_t messages) {
     std::size_t bytes = 0;
     for (const auto& parameter : call.parameters) bytes += parameter.second.size();
-    if (messages >= full_messages || bytes > entry_bytes_max || call.action.starts_with("Sns"))
-        return ask(call);
+    if (messages >= full_messages || bytes > entry_bytes_max) return ask(call);
+    // A request of SNS can also carry bare publishes, but no other request can carry envelopes.
+    const bool has_envelope = call.action.starts_with("Sns");
+    if (has_envelope && batch_.action != call.action) send_gathered();
     if (gathered() == 0)
-        batch_.action = (call.action.starts_with("Batch") ? "" : "Batch") + call.action;
+        batch_.action =
+            (has_envelope || call.action.starts_with("Batch") ? "" : "Batch") + call.action;
     auto form = protocol::to_form(call.parameters);
+    if (!has_envelope && batch_.action.starts_with("Sns")) form += "&envelope=false";
     bytes_ += form.size();
     messages_ += messages;
     batch_.parameters.emplace_back("entry." + std::to_string(gathered()), std::move(form));

@@ -96,7 +96,8 @@ inline auto logged(RaiseFormat& v) { return std::tie(v.to, v.heard); }
 inline auto logged(SetTime& v) { return std::tie(v.now, v.wall, v.confirmed); }
 inline auto logged(CreateTopic& v) { return std::tie(v.topic, v.attributes, v.filter); }
 inline auto logged(Publish& v) {
-    return std::tie(v.topic, v.dedup_id, v.properties, v.bodies, v.dedup_by, v.has_envelope);
+    return std::tie(v.topic, v.dedup_id, v.properties, v.bodies, v.dedup_by, v.has_envelope,
+                    v.follows, v.follows_group, v.link_id);
 }
 inline auto logged(Subscribe& v) {
     return std::tie(v.topic, v.name, v.to, v.tags, v.bindings, v.lifetime, v.attributes, v.retry,

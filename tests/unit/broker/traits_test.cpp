@@ -144,6 +144,9 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<ReleaseSelected>([](auto& c) { c.delay = 0; }) == 16);
         CHECK(version_with<Publish>([](auto& c) { c.dedup_by = DedupBy::content; }) == 9);
         CHECK(version_with<Publish>([](auto& c) { c.has_envelope = true; }) == 9);
+        CHECK(version_with<Publish>([](auto& c) { c.follows.push_back("id"); }) == 22);
+        CHECK(version_with<Publish>([](auto& c) { c.follows_group = ""; }) == 22);
+        CHECK(version_with<Publish>([](auto& c) { c.link_id = "id"; }) == 22);
         CHECK(version_with<Subscribe>([](auto& c) { c.policy = "{}"; }) == 9);
         CHECK(version_with<Subscribe>([](auto& c) { c.policy_of_body = true; }) == 9);
         CHECK(version_with<Subscribe>([](auto& c) { c.content = Content::envelope; }) == 9);

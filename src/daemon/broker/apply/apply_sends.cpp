@@ -347,7 +347,8 @@ std::string dedup_key(const Queue& queue, std::string_view group, std::string_vi
     return std::string(group).append(1, '\0').append(id);
 }
 
-bool has_predecessors(const Queue& queue, const Send& send, Stamp now) {
+template <class Sending>
+bool has_predecessors(const Queue& queue, const Sending& send, Stamp now) {
     const auto group = send.follows_group.value_or(send.properties.group);
     return std::ranges::all_of(send.follows, [&](std::string_view id) {
         return queue.dedup.sends && queue.dedup.sends->find(dedup_key(queue, group, id), now);
@@ -356,7 +357,8 @@ bool has_predecessors(const Queue& queue, const Send& send, Stamp now) {
 
 /// Replaces the links that `send` follows by its own, so a chain of any length keeps one entry.
 /// Requires has_predecessors.
-void advance_chain(Core& core, Queue& queue, const Send& send, Stamp now) {
+template <class Sending>
+void advance_chain(Core& core, Queue& queue, const Sending& send, Stamp now) {
     const auto& sends = queue.dedup.sends;
     const auto group = send.follows_group.value_or(send.properties.group);
     for (const auto id : send.follows)
@@ -986,6 +988,44 @@ void deliver_copies(Core& core, const Publish& publish, const Stored& first,
     }
 }
 
+/// Gives the `messages` of a valid, new publish to the subscriptions of the topic `queue`.
+Outcome route_publish(Core& core, const Context& context, Queue& queue, const Publish& publish,
+                      std::span<const std::string_view> messages) {
+    auto& topic = *core.topics.find(queue.id());
+    if (core.hold) note_unheard(core, queue, topic, publish, messages);
+    const auto planned = topic.subscriptions.empty()
+                             ? refuse(Reason::nobody_subscribes)
+                             : plan_copies(topic, publish, messages, core.format);
+    if (!planned && planned.error().reason != Reason::out_of_range && core.format >= format_20)
+        track_publish(core, queue, topic, publish, messages.size(), {}, {});
+    if (!planned && planned.error().reason == Reason::nothing_matches)
+        note_rejections(core, queue, topic, publish.properties, messages, {});
+    if (!planned) return count_unrouted(queue, messages.size(), planned.error());
+    const auto unwatched = without_watchers(core, queue, topic, *planned);
+    const auto& taken = unwatched ? *unwatched : *planned;
+    if (auto refusal = taken.empty() ? std::nullopt : check_room(core, queue.space, publish, taken))
+        return tl::unexpected(std::move(*refusal));
+    // Watchers go without their copies if a quota has no room for them.
+    const auto& copies =
+        unwatched && check_room(core, queue.space, publish, *planned) ? taken : *planned;
+    const Subscription* last = nullptr;
+    for (const auto& [to, place, copy] : copies) {  // first, as new dead letters need lower ids
+        if (std::exchange(last, to) == to || to->protocol != Protocol::queue) continue;
+        if (auto* target = core.find(context.space, to->address))
+            core.fire_due(*target, context.now);
+    }
+    const auto first = number(core, context, publish.bodies);
+    track_publish(core, queue, topic, publish, messages.size(), first.id, taken);
+    note_rejections(core, queue, topic, publish.properties, messages, taken);
+    deliver_copies(core, publish, first, copies);
+    count_routed(queue, messages.size(), taken);
+    if (taken.empty()) return refuse(Reason::nothing_matches);
+    if (core.format >= shard_format) core.topics.count_published(topic, messages.size());
+    const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, taken.size()};
+    remember(core, queue, context, publish, sent);
+    return sent;
+}
+
 }  // namespace
 
 Outcome on(Core& core, const Context& context, const Publish& publish) {
@@ -1003,45 +1043,21 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         return tl::unexpected(std::move(*refusal));
     if (auto refusal = check(publish.properties, topic->routes.type()))
         return tl::unexpected(std::move(*refusal));
+    const bool is_in_turn = has_predecessors(queue, publish, context.now);
     if (auto answer = sent_before(core, queue, publish, context.now)) {
+        if (*answer && is_in_turn) advance_chain(core, queue, publish, context.now);
         // SNS gives a duplicate a MessageId of its own.
         if (publish.has_envelope && core.format >= format_20)
             core.track(queue, {}, Happening::published, "a duplicate", details_of(publish));
         return count_duplicate(queue, publish, *std::move(answer));
     }
-    if (core.hold) note_unheard(core, queue, *topic, publish, messages);
-    const auto planned = topic->subscriptions.empty()
-                             ? refuse(Reason::nobody_subscribes)
-                             : plan_copies(*topic, publish, messages, core.format);
-    if (!planned && planned.error().reason != Reason::out_of_range && core.format >= format_20)
-        track_publish(core, queue, *topic, publish, messages.size(), {}, {});
-    if (!planned && planned.error().reason == Reason::nothing_matches)
-        note_rejections(core, queue, *topic, publish.properties, messages, {});
-    if (!planned) return count_unrouted(queue, messages.size(), planned.error());
-    const auto unwatched = without_watchers(core, queue, *topic, *planned);
-    const auto& taken = unwatched ? *unwatched : *planned;
-    if (auto refusal = taken.empty() ? std::nullopt : check_room(core, queue.space, publish, taken))
-        return tl::unexpected(std::move(*refusal));
-    // Watchers go without their copies if a quota has no room for them.
-    const auto& copies =
-        unwatched && check_room(core, queue.space, publish, *planned) ? taken : *planned;
-    const Subscription* last = nullptr;
-    for (const auto& [to, place, copy] : copies) {  // first, as new dead letters need lower ids
-        if (std::exchange(last, to) == to || to->protocol != Protocol::queue) continue;
-        if (auto* target = core.find(context.space, to->address))
-            core.fire_due(*target, context.now);
+    if (!is_in_turn) return refuse(Reason::out_of_range, std::string(follows_field));
+    auto outcome = route_publish(core, context, queue, publish, messages);
+    if (outcome || outcome.error().reason == Reason::nothing_matches) {
+        advance_chain(core, queue, publish, context.now);
+        if (outcome || !publish.link_id.empty()) core.reschedule(queue);
     }
-    const auto first = number(core, context, publish.bodies);
-    track_publish(core, queue, *topic, publish, messages.size(), first.id, taken);
-    note_rejections(core, queue, *topic, publish.properties, messages, taken);
-    deliver_copies(core, publish, first, copies);
-    count_routed(queue, messages.size(), taken);
-    if (taken.empty()) return refuse(Reason::nothing_matches);
-    if (core.format >= shard_format) core.topics.count_published(*topic, messages.size());
-    const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, taken.size()};
-    remember(core, queue, context, publish, sent);
-    core.reschedule(queue);
-    return sent;
+    return outcome;
 }
 
 }  // namespace cmq::broker

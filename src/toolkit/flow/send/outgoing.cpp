@@ -144,14 +144,18 @@ bool Outbox::is_window_full() const {
     if (pace_ == Pace::single) return under_way_.size() > pipeline_->gathered();
     if (under_way_.size() < few) return false;
     const auto batches = under_way_.back().messages.front().origin.empty() ? many : few;
-    return messages_under_way_ >= batches * batch_size() || bytes_under_way_ >= bytes_max ||
-           under_way_.size() >= client::Pipeline::calls_max;
+    // Messages that each need an entry of their own get the window of ordinary batches.
+    const auto least = static_cast<std::size_t>(shares_requests() ? broker::batch.most : 1);
+    return messages_under_way_ >= batches * std::max(batch_size(), least) ||
+           bytes_under_way_ >= bytes_max || under_way_.size() >= client::Pipeline::calls_max;
 }
 
 /// Returns whether the deduplication id of the batch of `message` may be followed. The broker must
-/// not remember it from an earlier command, unless that had the same chain (D4d).
+/// not remember it from an earlier command, unless that had the same chain (D4d). A topic does not
+/// remember the id of a message that nobody takes.
 bool Outbox::has_fresh_id(const OutgoingMessage& message) const {
-    return message.options.dedup_id.empty() && (message.origin.empty() || pace_ == Pace::chained);
+    return target_.kind != Error::Subject::topic && message.options.dedup_id.empty() &&
+           (message.origin.empty() || pace_ == Pace::chained);
 }
 
 /// Returns whether the batch of `message` may follow another, and be followed.
@@ -329,7 +333,8 @@ Status Outbox::settle_oldest() {
     const bool is_refused = is_refused_in_chain(under_way_.front());
     if (is_refused && mend_chain()) return {};
     auto stored = *std::move(outcome);
-    const bool is_final = is_refused && !api::is_out_of_turn(stored.error());
+    const bool is_unmatched = !stored && api::is(stored.error(), broker::Reason::nothing_matches);
+    const bool is_final = is_unmatched || (is_refused && !api::is_out_of_turn(stored.error()));
     const auto known = by_dedup_id_.find(under_way_.front().messages.front().options.dedup_id);
     if (known != by_dedup_id_.end() && known->second == &under_way_.front())
         by_dedup_id_.erase(known);

@@ -74,6 +74,8 @@ public:
         bool deduplicates = false;
         /// It refuses a send unless it has stored the one that the parameter `follows` names.
         bool checks_follows = false;
+        /// Whether batches share requests; nothing: they do once the options of messages vary.
+        std::optional<bool> shares_requests{};
     };
     using Stored = std::function<void(std::span<const OutgoingMessage> messages,
                                       std::span<const std::string> ids)>;
@@ -165,7 +167,8 @@ private:
     std::deque<Batch> under_way_;                     // sent there, not answered yet
     /// The latest batch under way with each deduplication id that a user has given.
     std::unordered_map<std::string, const Batch*> by_dedup_id_;
-    std::optional<bool> shares_requests_;  // nothing: all messages so far had the same options
+    /// Nothing: all messages so far had the same options.
+    std::optional<bool> shares_requests_ = target_.shares_requests;
     std::size_t messages_under_way_ = 0, bytes_under_way_ = 0;
     std::size_t stored_in_a_row_ = 0;  // messages that the pipeline has stored since it last failed
     std::optional<std::string> last_group_;  // of the last batch that keeps an order
