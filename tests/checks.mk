@@ -66,7 +66,7 @@ bench-catch-up: $(BUILD)/cmq
 bench-cost: $(BUILD)/cmq $(if $(filter --check,$(ARGS))$(wildcard build/sources/httplib.h),$(BUILD)/cmq_static)
 	+@tests/bench/all_counts.sh '$^' $(ARGS)
 bench-commands: $(BUILD)/cmq build/peers
-	+@$(PYTHON) -B tests/bench/commands.py $^
+	+@$(PYTHON) -B tests/bench/commands.py $^ --build 'FLAVOUR=$(FLAVOUR), $(notdir $(lastword $(CXX)))'
 	+@$(PYTHON) -B tests/bench/paths.py $<
 	+@$(PYTHON) -B tests/bench/growth.py $<
 peer_programs := $(addprefix $(BUILD)/bench/,peer_load sqs_load bare_log)

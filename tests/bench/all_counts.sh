@@ -16,6 +16,7 @@ $python "$here/stream_lines.py" "$cmq" build/bench-cost $check
 $python "$here/counts.py" "$cmq" build/bench-cost "$@"
 $python "$here/copies.py" "$cmq" "$@"
 $python "$here/wire_bytes.py" "$cmq" $check
+$python "$here/round_trips.py" "$cmq" $check
 "$here/wakeups.sh" "$cmq" $check
 $python "$here/compaction.py" "$cmq" $check
 $python "$here/cold_reads.py" "$cmq" $check

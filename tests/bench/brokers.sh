@@ -36,7 +36,8 @@ start() {
     wait_until "node $number to start" has_started "$number"
 }
 
-port_file() { python3 -c 'import json, sys; print(json.load(open(sys.argv[1]))[sys.argv[2]])' "$folder/1.json" "$1"; }
+# port_file KEY [NUMBER]: of that node, or of the first
+port_file() { python3 -c 'import json, sys; print(json.load(open(sys.argv[1]))[sys.argv[2]])' "$folder/${2:-1}.json" "$1"; }
 
 copies_in_sync() {
     "$cmq" cluster status -o json | python3 -c 'import json, sys; print(json.load(sys.stdin)["copies_in_sync"])'

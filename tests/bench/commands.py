@@ -1,6 +1,6 @@
-"""Times the commands themselves with a development broker, beside valkey-cli and xargs, and prints a Markdown table.
+"""Times the commands themselves with a development broker, beside other programs, and prints a Markdown table.
 
-    commands.py BINARY PEERS
+    commands.py BINARY PEERS [--build TEXT]
 
 `make bench-commands` runs it, and needs micromamba for Valkey. It times single commands, streams and jobs. The output
 is the first table of man/performance.md.
@@ -137,6 +137,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary")
     parser.add_argument("peers", type=Path, help="the directory that `make build/peers` fills")
+    parser.add_argument("--build", help="how the binary was built, for the line below the table (default: its path)")
     options = parser.parse_args()
     server = (options.peers / "valkey-server").resolve()
     if not server.exists():
@@ -149,10 +150,12 @@ def main():
         for _ in range(ROUNDS):
             bench.streams()
         bench.starts()
+        ours = cmq.json("version")
     print_table(bench.times)
     version = re.search(r"v=(\S+)", subprocess.check_output([server, "--version"], text=True, timeout=TIMEOUT))[1]
     processor = re.search(r"model name\s*: (.*)|$", Path("/proc/cpuinfo").read_text())[1] or "unknown processor"
-    print(f"\nMeasured with Valkey {version} on {len(os.sched_getaffinity(0))} cores ({processor}).")
+    print(f"\nMeasured with cmq {ours['cmq']} ({options.build or options.binary}, commit {ours['commit']}) "
+          f"and Valkey {version} on {len(os.sched_getaffinity(0))} cores ({processor}).")
     return 0
 
 

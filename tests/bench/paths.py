@@ -95,7 +95,7 @@ ROWS = {
     "export": Row("`export`", filled(), "cmq export q"),
     "envelopes": Row("`publish --lines` with SNS envelopes, development broker",
                      empty() + "cmq topic create t; cmq subscribe t s --to queue:q --content envelope --sns-rules on",
-                     "cmq publish t --lines < input", 10_000, proof=DRAIN, is_development=True, requests_max=1.1),
+                     "cmq publish t --lines < input", 10_000, proof=DRAIN, is_development=True, requests_max=0.25),
     "webhook-1": Row("a webhook, `--parallel 1`", webhook(1), "cmq subscription resume t s", 10_000, is_pushed=True),
     "webhook-2": Row("a webhook, `--parallel 2`", webhook(2), "cmq subscription resume t s", 10_000, is_pushed=True,
                      commits_max=2, commits_of="webhook-1"),

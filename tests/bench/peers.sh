@@ -11,7 +11,7 @@
 #   SECONDS_EACH (4)   of each run in a round
 #   LONG_SECONDS (60)  of the long runs, one each of RabbitMQ and cmq, after the rounds; 0 leaves them out
 #   ROWS (all)         a regular expression for the names of the loads below, such as '64 x 1'; ROWS=shape selects the
-#                      six with different numbers of clients and body sizes
+#                      six with different numbers of clients and body sizes, and ROWS=delayed those on delayed links
 #   SYSTEMS (all)      a regular expression for RabbitMQ, RabbitMQ-TLS, limit, Valkey, NATS, NATS-sync, and cmq's TCP,
 #                      HTTPS, HTTP and SQS
 #   NATS_SERVER        the path of a nats-server 2.10 or later, in place of that in PEERS. Such a release runs twice: with
@@ -26,6 +26,8 @@
 # when the nodes are idle. All listen on loopback. Compare only figures from the same run, on a quiet machine.
 # Round trips have as many connections again for consumers. Brokers without batches or rewind repeat their figures in
 # those rows. Latencies include up to 0.5 ms until a sender wakes up.
+# The delayed links are relays (peers_links.sh), which need a C compiler and Linux 5.11. A run has an error if its
+# messages did not pass each relay.
 # A failed run shows in the tables with its cause, and the script then exits with 1. Leaves nothing running.
 #
 # `peers_report.py build/bench-peers/results.jsonl` makes the tables and the chart again. To update man/performance.md,
@@ -53,6 +55,7 @@ output=${RESULTS:-$here/../../build/bench-peers}
 default_size=1024
 python3() { command "${PYTHON:-python3}" "$@"; }  # the one that make chose
 . "$here/brokers.sh"
+. "$here/peers_links.sh"
 trap 'stop_all; finish' EXIT
 trap 'exit 130' INT TERM
 
@@ -80,15 +83,27 @@ loads=(
     "8   8     4  1 $shaped             publish+consume, shape 8+8 x 4, 65536 bytes"
     "4   4     1  1 $shaped             publish+consume, shape 4+4 x 1, 1000000 bytes"
     "8   0    16 16 TCP|limit           publish, 8 x 256, majority"
+    "8   0     1  1 RabbitMQ|TCP        publish, delayed 1 ms, 8 x 1"
+    "1   1     1  1 RabbitMQ|TCP        publish+consume, delayed 1 ms, 1+1 x 1"
+    "8   8    16  1 RabbitMQ|TCP        publish+consume, delayed 1 ms, 8+8 x 16"
+    "8   8    16 16 RabbitMQ|TCP        publish+consume, delayed 1 ms, 8+8 x 256"
+    "8   0     1  1 RabbitMQ|TCP        publish, delayed 20 ms, 8 x 1"
+    "1   1     1  1 RabbitMQ|TCP        publish+consume, delayed 20 ms, 1+1 x 1"
+    "8   8    16  1 RabbitMQ|TCP        publish+consume, delayed 20 ms, 8+8 x 16"
+    "8   8    16 16 RabbitMQ|TCP        publish+consume, delayed 20 ms, 8+8 x 256"
+    "1   1     1  1 RabbitMQ|TCP        publish+consume, delayed follower 20 ms, 1+1 x 1"
+    "8   8    16  1 RabbitMQ|TCP        publish+consume, delayed follower 20 ms, 8+8 x 16"
+    "1   1     1  1 TCP                 publish+consume, delayed follower 20 ms, 1+1 x 1, majority"
+    "8   8    16  1 TCP                 publish+consume, delayed follower 20 ms, 8+8 x 16, majority"
 )
 long_load='8 8 16 16 RabbitMQ|TCP publish+consume, 8+8 x 256, long'
 
 measure() { python3 -B "$here/peers_measure.py" "$@"; }
 
 stop_all() {
-    [ ${#brokers[@]} = 0 ] || kill -9 "${brokers[@]}" 2>/dev/null || true
+    kill -9 "${brokers[@]}" "${relays[@]}" 2>/dev/null || true
     wait 2>/dev/null || true
-    brokers=()
+    brokers=() relays=()
     rm -rf "${folder:?}"/[0-9]*
 }
 
@@ -107,8 +122,11 @@ await() {
 listens() { (exec 3<>"/dev/tcp/127.0.0.1/$1"); }
 healthy() { (exec 3<>"/dev/tcp/127.0.0.1/$1" && printf 'GET /healthz HTTP/1.0\r\n\r\n' >&3 && grep -q '"ok"' <&3); }
 
+is_delayed() { [[ $name = *delayed* ]]; }
+
 start_cmq() {
     start_all 3
+    if is_delayed; then restart_cmq_with_relays; fi
     port=$(port_file http)
     [ "$system" = HTTPS ] || CMQ_ENDPOINT="http://127.0.0.1:$port"
 }
@@ -126,12 +144,13 @@ rabbitmq() {
     [ "$1" = 1 ] || printf '%s\n' 'cluster_formation.peer_discovery_backend = classic_config' \
         'cluster_formation.classic_config.nodes.1 = bench1@localhost' >>"$data/rabbitmq.conf"
     echo '[].' >"$data/plugins"
+    through_relays "$1"
     # With RUNNING_UNDER_SYSTEMD its script becomes the node, instead of waiting for it.
     "${erlang[@]}" RUNNING_UNDER_SYSTEMD=true RABBITMQ_NODENAME="bench$1@localhost" RABBITMQ_DIST_PORT="$3" \
         RABBITMQ_CONF_ENV_FILE=/dev/null RABBITMQ_CONFIG_FILE="$data/rabbitmq.conf" \
         RABBITMQ_ADVANCED_CONFIG_FILE="$data/none.config" RABBITMQ_ENABLED_PLUGINS_FILE="$data/plugins" \
         RABBITMQ_MNESIA_BASE="$data" RABBITMQ_LOG_BASE="$data" RABBITMQ_GENERATED_CONFIG_DIR="$data/config" \
-        "$rabbitmq_server" </dev/null >"$folder/$1.log" 2>&1 &
+        "${launcher[@]}" "$rabbitmq_server" </dev/null >"$folder/$1.log" 2>&1 &
     brokers[$1]=$!
 }
 joined() { [ "$(grep -o 'rabbit on node .* up$' "$folder/1/bench1@localhost.log" | sort -u | wc -l)" = 2 ]; }
@@ -139,6 +158,7 @@ start_rabbitmq() {
     local ports
     read -ra ports < <(measure ports 7)
     port=${ports[1]}
+    if is_delayed; then start_relays "$port" "${ports[@]:4}"; fi
     [ "$system" = RabbitMQ ] || set_up 0 https init "$folder/0"  # for a certificate like those of cmq
     # A clean environment, a cookie and a register of nodes (epmd) of its own: an installed one is not touched.
     erlang=(env -i HOME="$folder" PATH="${erl%/*}:/usr/bin:/bin" LANG=C.UTF-8 ERL_EPMD_PORT="${ports[0]}"
@@ -239,8 +259,11 @@ run() {
         return
     fi
     generator "$2"
+    through_relays client
+    set_delays
     sync -f "$folder"  # what others left to the kernel to write
-    measure run "$1" "$round" "$system" "$name" --seconds "$2" ${rate:+--rate "$rate"} --nodes "${brokers[*]}" -- "${command[@]}"
+    measure run "$1" "$round" "$system" "$name" --seconds "$2" ${rate:+--rate "$rate"} --nodes "${brokers[*]}" \
+        --relays "${relays[*]}" --size "$size" -- "${launcher[@]}" "${command[@]}"
     if is_cmq && ! error=$("$cmq" queue delete "$queue" --yes 2>&1); then failed "$error"; fi
 }
 
@@ -277,13 +300,15 @@ set_quarter_rate() {
 }
 
 run_round() {
-    local load started_with=''
+    local load needed started_with=''
     for load in "${loads[@]}"; do
         pick "$load" || continue
-        if [ "$started_with" != "$COPIES" ]; then
+        needed=$COPIES
+        if is_delayed; then needed+=' and relays'; fi
+        if [ "$started_with" != "$needed" ]; then
             stop_all
             start_system
-            started_with=$COPIES
+            started_with=$needed
         fi
         if [[ $name = *'quarter rate' ]] && ! set_quarter_rate; then
             failed 'the full rate over TCP is not known'

@@ -78,6 +78,16 @@ def stop_counting_fsyncs(perf: subprocess.Popen[str] | None) -> dict[str, float]
     return {"fsyncs": sum(map(int, counts))} if counts and all(map(str.isdigit, counts)) else {}
 
 
+def bytes_read(process: str) -> int:
+    return int(Path(f"/proc/{process}/io").read_text().removeprefix("rchar:").split()[0])
+
+
+def bypass_in(run: Run, size: int, relayed: list[int]) -> str:
+    """Returns an error if a relay passed less than half of the bodies, or "". A slow follower may lag at the end."""
+    sent = size * (run.figure("sent") or 0)
+    return f"a relay passed only {min(relayed)} of {sent:.0f} bytes" if relayed and min(relayed) < sent / 2 else ""
+
+
 def flaw_of(run: Run) -> str:
     """Returns what was wrong with a run that has a report, or ""."""
     errors = sum(run.figure(key) or 0 for key in ("refused", "unknown", "failed"))
@@ -90,18 +100,20 @@ def flaw_of(run: Run) -> str:
     return ""
 
 
-def measure(run: Run, nodes: list[str], command: list[str]) -> None:
+def measure(run: Run, nodes: list[str], relays: list[str], size: int, command: list[str]) -> None:
     perf = start_counting_fsyncs(nodes)
     try:
         was_idle = await_idle(nodes)
-        before = counters(nodes)
+        before, relayed_before = counters(nodes), [bytes_read(relay) for relay in relays]
         done = subprocess.run(command, capture_output=True, text=True, timeout=run.seconds + RUN_TIMEOUT)
         if done.returncode != 0:
             run.error = done.stderr.strip() or f"the load generator ended with status {done.returncode}"
             return
         run.costs = since(before, nodes) if nodes else {}
         run.report = json.loads(done.stdout)
-        run.error = flaw_of(run) or ("" if was_idle else "the nodes were still busy when the run began")
+        relayed = [bytes_read(relay) - count for relay, count in zip(relays, relayed_before)]
+        run.error = (flaw_of(run) or bypass_in(run, size, relayed)
+                     or ("" if was_idle else "the nodes were still busy when the run began"))
     except subprocess.TimeoutExpired:
         run.error = "the load generator did not end"
     except (OSError, ValueError) as error:
@@ -139,6 +151,8 @@ def parse_arguments() -> argparse.Namespace:
     run.add_argument("--seconds", type=int, required=True)
     run.add_argument("--rate", type=int)
     run.add_argument("--nodes", type=str.split, required=True, help="process ids, separated by spaces")
+    run.add_argument("--relays", type=str.split, default=[], help="process ids of relays that every body must pass")
+    run.add_argument("--size", type=int, default=0, help="of a body, in bytes")
     run.add_argument("command", nargs="+")
     return parser.parse_args()
 
@@ -159,7 +173,7 @@ def main() -> int:
         record(given.results, Run(given.round, given.system, given.load, error=given.error))
     else:
         run = Run(given.round, given.system, given.load, given.seconds, given.rate)
-        measure(run, given.nodes, given.command)
+        measure(run, given.nodes, given.relays, given.size, given.command)
         record(given.results, run)
     return 0
 

@@ -34,6 +34,17 @@ SHAPES = {
     "publish+consume, shape 8+8 x 4, 65536 bytes": "round trips, 8 × 4, 64 KiB",
     "publish+consume, shape 4+4 x 1, 1000000 bytes": "round trips, 4 × 1, 1 MB",
 }
+# Loads through relays. They have a table of their own.
+DELAYED = {
+    **{f"{kind}, delayed {ms} ms, {load}": f"all {ms} ms apart: {title}" for ms in (1, 20) for kind, load, title in [
+        ("publish", "8 x 1", "send, 8 × 1"),
+        ("publish+consume", "1+1 x 1", "round trips, 1 × 1"),
+        ("publish+consume", "8+8 x 16", "round trips, 8 × 16, single"),
+        ("publish+consume", "8+8 x 256", "round trips, 8 × 256, batches")]},
+    **{f"publish+consume, delayed follower 20 ms, {load}{copies}": f"one follower at 20 ms: {title}{option}"
+       for load, title in [("1+1 x 1", "round trips, 1 × 1"), ("8+8 x 16", "round trips, 8 × 16, single")]
+       for copies, option in [("", ""), (", majority", ", `--copies majority`")]},
+}
 TITLES = {
     SEND_BATCHES: "send, 8 × 256, batches",
     MAJORITY: "send, 8 × 256, batches, `--copies majority`",
@@ -46,6 +57,7 @@ TITLES = {
     SINGLES: "round trips, 8 × 16, single",
     PACED: "round trips, 8 × 16, quarter rate",
     **SHAPES,
+    **DELAYED,
     LONG: "round trips, 8 × 256, batches, long run",
 }
 # These loads differ from another one only for cmq, so the other systems run only that one.
@@ -160,8 +172,8 @@ class Report:
         return Series([run for run in self.runs if (run.system, run.load) == (system, load)])
 
     def of(self, system: str, load: str) -> Series:
-        if load == MAJORITY and system in ("RabbitMQ", "NATS", "NATS-sync"):  # They never wait for more.
-            return self.own(system, SEND_BATCHES)
+        if system in ("RabbitMQ", "NATS", "NATS-sync"):  # They never wait for more than a majority.
+            load = load.removesuffix(", majority")
         return self.own(system, load if system in (*OURS, *WITH_TLS) else SAME_FOR_OTHERS.get(load, load))
 
     def peer_of(self, system: str, load: str) -> Series:
@@ -181,13 +193,13 @@ class Report:
                      [[TITLES[load], *(self.rate_and_ratio(system, load) for system in NAMES),
                        self.of("TCP", load).show_ratio(self.of("Valkey", load), times),
                        self.of("TCP", load).show_ratio(self.of("limit", load), percent)]
-                      for load in self.loads(PACED, LONG, *SHAPES)])
+                      for load in self.loads(PACED, LONG, *SHAPES, *DELAYED)])
 
-    def shapes(self) -> str:
+    def beside_rabbitmq(self, loads: dict[str, str]) -> str:
         systems = ("RabbitMQ", "TCP", *WITH_TLS)
         return table(["load", *(NAMES[system] for system in systems)],
                      [[TITLES[load], *(self.rate_and_ratio(system, load) for system in systems)]
-                      for load in self.loads() if load in SHAPES])
+                      for load in self.loads() if load in loads])
 
     def rewind(self) -> str:
         share = self.of("TCP", BATCHES).show_ratio(self.of("TCP", NO_REWIND), percent)
@@ -293,7 +305,9 @@ class Report:
         sections = [
             ("Throughput", "Messages per second, and the ratio to RabbitMQ.", self.throughput(), self.rewind()),
             ("Clients and body sizes", "Round trips of single messages per second, and the ratio to RabbitMQ.",
-             self.shapes(), ""),
+             self.beside_rabbitmq(SHAPES), ""),
+            ("Delayed links", "Messages per second, and the ratio to RabbitMQ. Each time is a link's round trip. "
+             '"All" includes the clients.', self.beside_rabbitmq(DELAYED), ""),
             ("Errors", "† marks a figure for which one of these runs failed or had errors.", self.errors(), ""),
             ("Latency", "Single messages at a quarter of cmq's highest rate: from send to receive in cmq, and from "
              "send to acknowledgement\nin the bare log.", self.paced(), ""),
@@ -308,7 +322,8 @@ class Report:
         given = self.conditions
         names = NAMES | {"NATS": "NATS, no sync"}
         # The like-for-like loads come first.
-        loads = sorted(self.loads(MAJORITY, NO_REWIND, PACED, LONG), key=lambda load: "batches" in TITLES[load])
+        loads = sorted(self.loads(MAJORITY, NO_REWIND, PACED, LONG, *DELAYED),
+                       key=lambda load: "batches" in TITLES[load])
         panels = [peers_chart.Panel(TITLES[load], [
             peers_chart.Bar(names[system], series.median(rate) or 0, self.rate_and_ratio(system, load), system in OURS)
             for system in BROKERS if (series := self.of(system, load)).runs])

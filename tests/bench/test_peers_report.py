@@ -70,6 +70,23 @@ def test_https_is_compared_with_rabbitmq_with_tls(results):
     assert "## Throughput" not in tables
 
 
+def test_delayed_links_have_one_table_where_rabbitmq_also_stands_beside_a_majority(results):
+    slow = "publish+consume, delayed follower 20 ms, 1+1 x 1"
+    tables = report(results, [run(1, "RabbitMQ", slow, 400), run(1, "TCP", slow, 80),
+                              run(1, "TCP", slow + ", majority", 800)])
+    assert "| one follower at 20 ms: round trips, 1 × 1 | 200 | 40 (0.2×) |" in tables
+    assert "| one follower at 20 ms: round trips, 1 × 1, `--copies majority` | 200 | 400 (2.0×) |" in tables
+    assert "## Throughput" not in tables
+
+
+def test_a_run_whose_messages_bypass_a_relay_has_an_error(results, cmq):
+    idle = cmq.spawn("sleep", TIMEOUT)
+    cmq.execute(sys.executable, HERE / "peers_measure.py", "run", results, 1, "TCP", "publish, delayed 1 ms, 8 x 1",
+                "--seconds", 4, "--nodes", "", "--relays", idle.pid, "--size", 1024,
+                "--", "echo", '{"sent": 4000, "sends_per_second": 1000}')
+    assert "| all 1 ms apart: send, 8 × 1 | 1,000† |" in report(results, [], status=1)
+
+
 def test_every_load_of_the_script_has_a_title():
     names = re.findall(r"(publish[^\n]*?)[\"']$", (HERE / "peers.sh").read_text(), re.MULTILINE)
     assert sorted(names) == sorted(peers_report.TITLES)

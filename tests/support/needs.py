@@ -53,10 +53,16 @@ def private_network():
     return words
 
 
+def compiled(name, target, *options):
+    """Compiles support/NAME.c, unless `target` exists: a running program may have it mapped. Returns `target`."""
+    compiler, source = (os.environ.get("CC") or "cc").split(), ROOT / f"tests/support/{name}.c"
+    need_tools(compiler[0])
+    if not target.exists():
+        subprocess.run([*compiler, "-O1", "-o", target, source, *options], check=True, timeout=TIMEOUT)
+    return target
+
+
 def preloading(name, folder):
     """Compiles support/NAME_preload.c into `folder`, and returns the variables that preload it."""
-    compiler, library = (os.environ.get("CC") or "cc").split(), folder / f"{name}.so"
-    need_tools(compiler[0])
-    source = ROOT / f"tests/support/{name}_preload.c"
-    subprocess.run([*compiler, "-shared", "-fPIC", "-O1", "-o", library, source, "-ldl"], check=True, timeout=TIMEOUT)
+    library = compiled(f"{name}_preload", folder / f"{name}.so", "-shared", "-fPIC", "-ldl")
     return {"LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0"}  # ASan wants to be loaded first.
