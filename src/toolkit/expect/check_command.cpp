@@ -117,7 +117,7 @@ Result<std::string> CheckCommand::run(const std::string& command,
         output.erase(0, output.size() - std::min(output.size(), check_output_bytes_max));
         return true;
     };
-    const ChildOptions options{.words = {"/bin/sh", "-c", command},
+    const ChildOptions options{.words = {"/bin/sh", "-ec", command},
                                .on_output = keep_end,
                                .merges_errors = true,
                                .has_watchdog = true,

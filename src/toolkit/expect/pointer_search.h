@@ -25,12 +25,21 @@ public:
     std::optional<std::string> warning(std::span<const Condition> conditions) const;
 
 private:
-    explicit PointerSearch(Condition exists) : exists_(std::move(exists)) {}
+    /// What a message has at the place where the pointer stops. A later value tells more: an empty
+    /// list explains the absence only if no other message has elements there.
+    enum class Obstacle { plain_value, empty_list, object, list };
+    /// How many keys of the pointer a message has, and what comes then.
+    using Reach = std::pair<std::size_t, Obstacle>;
+
+    explicit PointerSearch(Condition exists);
+    void note(const PathEnd& end);
+    std::optional<std::string> meant() const;
 
     Condition exists_;  // POINTER exists
-    bool is_found_ = false, has_met_empty_list_ = false, is_in_payload_ = false;
-    std::optional<std::string> place_;  // the longest start of the pointer that a message had
-    std::set<std::string> keys_;        // some of the keys that the messages have there
+    std::vector<std::string> wanted_keys_;
+    bool is_found_ = false, is_in_payload_ = false;
+    std::optional<Reach> furthest_;
+    std::set<std::string> keys_;  // some of the keys that the messages have at `furthest_`
 };
 
 }  // namespace cmq::expect

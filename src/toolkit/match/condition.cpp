@@ -4,9 +4,7 @@
 
 #include <algorithm>
 #include <array>
-#include <iterator>
 #include <nlohmann/json.hpp>
-#include <set>
 
 #include "base/text.h"
 
@@ -378,27 +376,6 @@ std::optional<Condition::Fault> Condition::fault_at(const PathEnd& end, const Bo
     if (end.is_empty) return Fault{is_worded ? subject + " is " + written(end.value) : "", 2};
     if (end.is_complete) return fault_in_value(subject, end.value, body, wording);
     return fault_without_value(subject, wording);
-}
-
-std::optional<Condition::DeadEnd> Condition::dead_end_in(const Body& whole) const {
-    if (pointer_.empty()) return {};
-    std::size_t depth = 0;
-    std::set<std::string> names;
-    const auto is_reached = [&](const PathEnd& end) {
-        if (end.is_complete || end.is_empty || (end.value.is_array() && end.value.empty()))
-            return true;
-        if (end.path.size() > depth) names.clear();
-        depth = std::max(depth, end.path.size());
-        if (end.path.size() < depth || !end.value.is_object()) return false;
-        for (const auto& member : end.value.items()) {
-            names.insert(shortened(member.key()));
-            if (names.size() > DeadEnd::keys_max) names.erase(std::prev(names.end()));
-        }
-        return false;
-    };
-    if (any_path(whole.opened_for(pointer_).json(), keys_, is_reached)) return {};
-    return DeadEnd{pointer_of(std::span(keys_).first(depth)),
-                   std::vector<std::string>(names.begin(), names.end())};
 }
 
 std::optional<std::string> Condition::meant_for_payload(const Body& body) const {

@@ -105,16 +105,6 @@ public:
     bool is_exists() const { return test_ == Test::exists; }
     bool is_presence() const { return test_ == Test::exists || test_ == Test::missing; }
 
-    /// The place where a pointer stops in a body that lacks it.
-    struct DeadEnd {
-        std::string place{};              // the part of the pointer that the body has; "": the top
-        std::vector<std::string> keys{};  // of the objects at `place`: sorted, at most `keys_max`
-        static constexpr std::size_t keys_max = 20;
-    };
-    /// Returns nothing if the body has the pointer, if the pointer leads into an empty list (or a
-    /// wildcard into an empty object), or if the condition has no pointer.
-    std::optional<DeadEnd> dead_end_in(const Body& body) const;
-
 private:
     enum class Test { equals, differs, matches, below, at_most, above, at_least, exists, missing };
     std::string_view doubt() const;  // why the text was probably meant otherwise; or empty

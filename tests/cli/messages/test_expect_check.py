@@ -70,6 +70,12 @@ def test_consume_follows_a_passed_check(cmq):
     assert [json.loads(line)["body"] for line in cmq("export", "q").splitlines()] == ["delayed"]
 
 
+def test_a_later_line_does_not_hide_a_failure(cmq):
+    cmq("send", "q", "a")
+    cmq("expect", "q", "--check=grep -q missing\ntouch went-on", statuses=[UNMET])
+    assert not (cmq.home / "went-on").exists()
+
+
 def test_it_does_not_run_for_an_unmet_expectation(cmq):
     cmq("send", "q", "a")
     cmq("expect", "q", "--count=2", "--within=10ms", "--check=cat > got", statuses=[UNMET])
