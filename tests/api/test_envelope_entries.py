@@ -114,7 +114,7 @@ def test_a_group_keeps_its_order_across_a_fault(file_broker, fault):
     create(cmq, name)
     cmq("topic", "set", name, "--dedup-by-content", "on")
     cmq("chaos", "--delay-next", 2, "--by", "1ms", "--action", "SnsPublishMessage")  # Two requests pass first.
-    cmq("chaos", fault, 1, "--action", "SnsPublishMessage")
+    cmq("chaos", fault, 1, "--action", "SnsPublishMessage", *(["--code", 4420] if fault == "--fail-next" else []))
     ended, _ = publish(file_broker, BODIES[:200], name, "--lines", "--sns", "--group", "g")
     assert unwrapped(cmq, name) == BODIES[:200]
     assert len(set(ended.stdout.split())) == 200
