@@ -6,7 +6,8 @@
 for the handshake of TCP. `count_round_trips` of support/links.py has the method, which uses no clock.
 
 The commands use HTTPS and a production broker; SNS envelopes need a development broker. Lines have 100 bytes.
-With --check, as in `make test-long`, the run fails if a count exceeds its budget.
+With --check, as in `make test-long`, the run fails if a count exceeds its budget. The budgets of streams have a
+little room, because their threads race. A drain with `--max-receives` needs two round trips for each 128 lines.
 """
 
 import argparse
@@ -36,22 +37,20 @@ class Row:
 
 INTO_FILE, INTO_PIPE = "cmq receive q --drain > output", "cmq receive q --drain | cat > output"
 LIMITED = ("--max-receives", "5", "--dead-letter", "dead")
-WINDOW = 128  # messages in flight, in a drain of a queue with --max-receives
 ROWS = {
     "send": Row("`send`", "cmq send q hello > output", 1, 2),
     "receive": Row("`receive`", "cmq receive q > output", 1, 3),
     "publish": Row("`publish`", "cmq publish t hello > output", 1, 3),
-    "stream": Row("`send --lines`, 10,000 lines", "cmq send q --lines < input > output", 10_000, 99),
+    "stream": Row("`send --lines`, 10,000 lines", "cmq send q --lines < input > output", 10_000, 8),
     "envelopes": Row("`publish --lines` with SNS envelopes, 2,000 lines", "cmq publish t --lines < input > output",
-                     2_000, 99, has_envelopes=True),
-    "file-10": Row("a drain of 10 lines into a file", INTO_FILE, 10, 99),
-    "file-100": Row("a drain of 100 lines into a file", INTO_FILE, 100, 99),
-    "file-10000": Row("a drain of 10,000 lines into a file", INTO_FILE, 10_000, 99),
-    "pipe-10": Row("a drain of 10 lines into a pipe", INTO_PIPE, 10, 99),
-    "pipe-100": Row("a drain of 100 lines into a pipe", INTO_PIPE, 100, 30),
-    "pipe-10000": Row("a drain of 10,000 lines into a pipe", INTO_PIPE, 10_000, 99),
-    "max-receives": Row("a drain of 10,000 lines with `--max-receives`, into a file", INTO_FILE, 10_000,
-                        int(2.5 * 10_000 / WINDOW), LIMITED),
+                     2_000, 16, has_envelopes=True),
+    "file-10": Row("a drain of 10 lines into a file", INTO_FILE, 10, 4),
+    "file-100": Row("a drain of 100 lines into a file", INTO_FILE, 100, 7),
+    "file-10000": Row("a drain of 10,000 lines into a file", INTO_FILE, 10_000, 26),
+    "pipe-10": Row("a drain of 10 lines into a pipe", INTO_PIPE, 10, 6),
+    "pipe-100": Row("a drain of 100 lines into a pipe", INTO_PIPE, 100, 9),
+    "pipe-10000": Row("a drain of 10,000 lines into a pipe", INTO_PIPE, 10_000, 31),
+    "max-receives": Row("a drain of 10,000 lines with `--max-receives`, into a file", INTO_FILE, 10_000, 170, LIMITED),
 }
 
 
