@@ -874,7 +874,9 @@ struct FindMessages {
     std::uint64_t from = 0;        // a sequence
     bool deleted = false;          // also those that only a rewind can bring back
 
-    QueryTraits traits() const { return queue_query(format_19, queue, Verb::browse); }
+    QueryTraits traits() const {
+        return queue_query(deleted ? format_22 : format_19, queue, Verb::browse);
+    }
 };
 /// How far a watcher has read (engine/serve/watches.h).
 struct WatchCursor {

@@ -193,9 +193,7 @@ broker::FormatVersion version_of(const Call& call) {
     if (const auto* command = std::get_if<broker::Command>(&call.what))
         return broker::version_of(command->action);
     const auto* query = std::get_if<broker::Query>(&call.what);
-    if (!query) return {};
-    const auto* find = std::get_if<broker::FindMessages>(&query->question);
-    return find && find->deleted ? broker::format_22 : broker::traits_of(query->question).format;
+    return query ? broker::traits_of(query->question).format : broker::FormatVersion{};
 }
 
 }  // namespace
