@@ -126,7 +126,7 @@ Page overview_page(const Commands& commands) {
         ".TP\n.B CMQ_SECRET_KEY_FILE\nfile that contains the secret key\n"
         ".TP\n.B CMQ_INVITE\nendpoints, CA and key in one line, from cmq key create \\-\\-invite\n"
         ".TP\n.B CMQ_CONTEXT\nname of the context to use\n"
-        ".TP\n.B CMQ_TIMEOUT\ntime limit for each command, such as 5s\n"
+        ".TP\n.B CMQ_TIMEOUT\ntime limit for each command except cmq run, such as 5s\n"
         ".TP\n.B CMQ_OUTPUT\noutput format, for commands that support it\n"
         ".TP\n.B CMQ_COLOR\nwhen to use color: auto, always or never\n"
         ".TP\n.B NO_COLOR\nif set, disables color unless CMQ_COLOR or \\-\\-color enables it\n"
