@@ -16,7 +16,7 @@ const namesOf = async (broker, queue) =>
 export const always = {
   async "a worker that was killed or has ended is no consumer"(test) {
     const broker = await test.broker();
-    const queues = ["busy", "ended", "idle", "killed", "plain"];
+    const queues = ["busy", "ended", "idle", "killed", "plain", "purged"];
     const setup = (name) => ({
       visibility_timeout: "1h",
       messages: name === "idle" ? [] : ["job"],
@@ -26,19 +26,22 @@ export const always = {
     const job = "sh -c 'while kill -0 $PPID; do sleep 1; done'";
     const workers = [];
     try {
-      for (const name of ["killed", "busy", "idle"])
+      for (const name of ["killed", "busy", "idle", "purged"])
         workers.push(await startWorker(broker, `${name} --follow --name ${name} -- ${job}`));
       const tab = await test.console(broker);
-      for (const Queue of ["busy", "killed"])
+      for (const Queue of ["busy", "killed", "purged"])
         await tab.showsRow("Queues", { Queue, "In flight": "1", [column]: "1" });
       await tab.showsRow("Queues", { Queue: "idle", [column]: "1" });
+      // This worker's job goes on without a lease.
+      await broker.cmq("queue", "purge", "purged", "--yes");
+      await tab.page.waitForTimeout(1000);
       // The others are silent for longer than the two workers that go.
       await broker.cmq("receive", "plain", "--name", "plain");
       await broker.cmq("receive", "ended", "--drain", "--name", "ended", "--", "cat");
       assert.deepEqual(await namesOf(broker, "ended"), ["ended"]);
       process.kill(workers.shift(), "SIGKILL");
 
-      const counts = { busy: "1", ended: "0", idle: "1", killed: "0", plain: "1" };
+      const counts = { busy: "1", ended: "0", idle: "1", killed: "0", plain: "1", purged: "1" };
       await eventually(async () => {
         const rows = await tab.rows("Queues");
         assert.deepEqual(Object.fromEntries(rows.map((row) => [row.Queue, row[column]])), counts);

@@ -63,6 +63,24 @@ void ConsumerTable::note(broker::QueueId queue, broker::ConsumerId id, Holding h
     if (holding != Holding::unchanged) found->second.may_hold = holding == Holding::begins;
 }
 
+void ConsumerTable::note_lease(const Waiter& waiter, broker::Handle handle) {
+    if (waiter.poll.worker == broker::WorkerId{}) return;
+    const auto who = receiver_of(waiter);
+    const auto found = who ? known_.find({waiter.queue, consumer_id_of(*who)}) : known_.end();
+    if (found != known_.end()) found->second.latest_lease = handle;
+}
+
+void ConsumerTable::note_check(broker::QueueId queue, std::span<const std::uint64_t> handles,
+                               Stamp now) {
+    const auto end = known_.upper_bound({queue, UINT32_MAX});
+    for (auto at = known_.lower_bound({queue, 0}); at != end; ++at) {
+        auto& known = at->second;
+        if (known.latest_lease != broker::Handle{} &&
+            std::ranges::find(handles, known.latest_lease.value) != handles.end())
+            known.view.last_seen = now;
+    }
+}
+
 void ConsumerTable::make_room(broker::QueueId queue) {
     const auto from = known_.lower_bound({queue, 0}), to = known_.upper_bound({queue, UINT32_MAX});
     if (std::cmp_greater_equal(std::distance(from, to), broker::queue_consumers_max))

@@ -4,7 +4,9 @@
 // consumer's id (broker::Held::holder), and this table maps that id to the client's details.
 #pragma once
 
+#include <cstdint>
 #include <map>
+#include <span>
 #include <utility>
 
 #include "api/consumers.h"
@@ -23,6 +25,12 @@ public:
     broker::ConsumerId note(const Waiter& waiter, Holding holding, Stamp now);
     /// Records a consumer's request other than a receive. Ignores an unknown consumer.
     void note(broker::QueueId queue, broker::ConsumerId id, Holding holding, Stamp now);
+    /// Remembers the latest lease that a worker got. A worker without a free slot still runs that
+    /// job.
+    void note_lease(const Waiter& waiter, broker::Handle handle);
+    /// Records a request of the worker whose latest lease is among `handles`. This recognises a
+    /// worker that goes on after its leases have ended, as after a purge.
+    void note_check(broker::QueueId queue, std::span<const std::uint64_t> handles, Stamp now);
 
     // Adds each consumer's program name and address to the given status report. Idempotent.
     void name_holders(broker::Activity& activity) const;
@@ -38,6 +46,7 @@ private:
     struct Known {
         broker::ConsumerView view{};
         broker::WorkerId worker{};
+        broker::Handle latest_lease{};
         bool may_hold = false;  // the consumer may have messages in flight, so it is evicted last
     };
     using ByQueue = std::map<std::pair<broker::QueueId, broker::ConsumerId>, Known>;

@@ -148,6 +148,8 @@ Continuation Receives::marking_consumers(Continuation done) const {
 
 Continuation Receives::naming_consumers(const broker::Query& query, Continuation done) {
     const auto queue = group_.state.find(query.space, broker::demand_of(query).target);
+    if (const auto* check = std::get_if<broker::CheckCancelled>(&query.question); check && queue)
+        table_.note_check(*queue, check->handles, group_.clock.wall());
     return [this, id = queue.value_or(broker::QueueId{}),
             done = std::move(done)](broker::Answer answer) {
         if (!answer.outcome) return done(std::move(answer));
@@ -330,6 +332,8 @@ Continuation Receives::give_what_fits(Waiter&& waiter) {
 
 void Receives::give(const Waiter& waiter, broker::Answer&& answer) {
     if (answer.outcome && answer.bodies.empty()) return receive_again(waiter);
+    if (const auto given = deliveries_in(answer); !given.empty())
+        table_.note_lease(waiter, given.back().handle);
     waiter.done(std::move(answer));
 }
 
