@@ -29,6 +29,7 @@ export const always = {
     const tab = await test.console(survivor);
     await tab.go("/cluster");
     await tab.shows(tab.main, /Nodes up 3 of 3/i, /Zone a.*Zone b.*Zone c/i);
+    await tab.shows(tab.card("Nodes"), /Acknowledges in \d+\.\d ms/i);
     // On a busy machine the leadership may move again by itself.
     await eventually(async () => {
       const status = await survivor.json("cluster", "status");
