@@ -14,6 +14,7 @@
 #include <span>
 #include <sstream>
 #include <string_view>
+#include <utility>
 
 #include "base/clock.h"
 #include "base/temporary_file.h"
@@ -26,6 +27,7 @@ namespace cmq::cmd {
 namespace {
 
 constexpr std::size_t check_output_bytes_max = 8'192, check_output_lines_max = 30;
+constexpr std::size_t check_write_bytes = 32'768;
 
 /// Copies a file into a pipe without blocking. It keeps the reading end open, to learn afterwards
 /// whether anything was read; a file's offset would not show that for a reader of /dev/stdin.
@@ -100,15 +102,23 @@ Status CheckCommand::add(std::size_t number, const client::PeekedMessage& messag
     std::ostringstream line;
     MessagePrinter(line, export_form(), Separator::line)
         .print(peeked_record(message, now), message.body);
-    const auto kept = append_to_temporary(file_, line.str());
+    unwritten_ += line.str();
+    // The first message is written at once, so that an unusable TMPDIR fails before the wait.
+    return file_.is_open() && unwritten_.size() < check_write_bytes ? Status{} : flush();
+}
+
+Status CheckCommand::flush() {
+    if (unwritten_.empty()) return {};
+    const auto kept = append_to_temporary(file_, std::exchange(unwritten_, {}));
     if (kept) return {};
     return fail(kept.error().code, "cannot keep the messages for the check in " +
                                        kept.error().message + "; set TMPDIR");
 }
 
 Result<std::string> CheckCommand::run(const std::string& command,
-                                      const std::function<bool()>& goes_on) const {
+                                      const std::function<bool()>& goes_on) {
     constexpr std::chrono::milliseconds longest_wait{50};
+    CMQ_TRY(flush());
     CheckInput input;
     CMQ_TRY(input.start());
     std::string output;

@@ -24,11 +24,15 @@ public:
     /// Runs `command` in a shell, with the messages on its standard input. Calls `goes_on` at least
     /// every 50 ms, and stops the command if that returns false.
     /// returns  indented lines that say why the check failed; empty if it passed.
-    /// errors   io, invalid: the shell could not be started, or the messages could not be read.
-    Result<std::string> run(const std::string& command, const std::function<bool()>& goes_on) const;
+    /// errors   disk_full, io, invalid: the messages could not be kept or read, or the shell could
+    ///          not be started.
+    Result<std::string> run(const std::string& command, const std::function<bool()>& goes_on);
 
 private:
+    Status flush();
+
     Descriptor file_;
+    std::string unwritten_;
     std::vector<bool> added_;  // by number
     std::uint64_t messages_ = 0;
 };

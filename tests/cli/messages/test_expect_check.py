@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from needs import need_modules, need_tools
+from needs import need_modules, need_tools, strace
 from process import ROOT
 from waiting import TIMEOUT, wait_until
 
@@ -138,6 +138,16 @@ def test_without_a_wait_for_idleness_it_needs_settle(cmq):
 def test_messages_that_cannot_be_kept_are_an_error(cmq):
     cmq("send", "q", "a")
     assert "TMPDIR" in cmq.run("expect", "q", "--check=cat", variables={"TMPDIR": "nowhere"}, statuses=[1]).stderr
+
+
+def test_small_messages_share_writes(cmq):
+    lines = [str(number) for number in range(1_000)]
+    cmq("send", "q", "--lines", stdin="\n".join(lines))
+    traced = cmq.spawn(strace(), "-qq", "-ewrite", "-EASAN_OPTIONS=detect_leaks=0", "-o", cmq.home / "trace",
+                       cmq.binary, "expect", "q", "--check=cat > got", stdout=subprocess.DEVNULL)
+    assert traced.wait(TIMEOUT) == MET
+    assert bodies_in(cmq.home / "got") == lines
+    assert 0 < (cmq.home / "trace").read_text().count(r'"{\"') < 50  # the writes that start with a message
 
 
 def test_what_would_check_nothing_is_refused(cmq):
