@@ -113,11 +113,33 @@ FAMILIES: dict[str, tuple[int, list[tuple[str, Action]]]] = {
         ("results --delete", "cmq results q t --delete"),
         ("", "seq $((n * 20)) | cmq send q --lines"),
         ("receive --batch-size 100, 20 n messages", "cmq receive q --drain --batch-size 100 -- cat")]),
+    "run": (200, [
+        ("run", "each '&' | cmq run -- echo"),
+        ("run --ticket", "each '&' | cmq run --ticket ./short -- echo"),
+        ("run --ticket --resume", "each '&' | cmq run --ticket ./short --resume -- echo"),
+        ("", "head -c $((n * 10000)) /dev/zero > large"),
+        ("run, 2 outputs of 10 n kB", "printf 'large\\n%.0s' 1 2 | cmq run -- cat"),
+        ("run --ticket, 2 outputs of 10 n kB", "printf 'large\\n%.0s' 1 2 | cmq run --ticket ./outputs -- cat"),
+        ("run --ticket, 20 lines of 50 n bytes", """printf "%0$((n * 50))d\\n" {1..20} > long
+                                                    cmq run --ticket ./lines -- true < long""")]),
+    "history": (12_000, [
+        ("", """cmq queue create q --rewind 3d --retention 4d
+                for _ in {1..12}; do
+                    cmq clock advance 6h; seq $((n / 12)) | cmq send q --lines; cmq receive q --drain
+                done"""),
+        ("queue show", "cmq queue show q"),
+        ("rewind --dry-run, 3 days", "cmq rewind q --to 70h --dry-run"),
+        ("rewind, 3 days", "cmq rewind q --to 70h"),
+        ("receive --drain", "cmq receive q --drain")]),
     "expect": (2_000, [
         ("", """cmq queue create q; each '{"n":1&}' | cmq send q --lines"""),
         ("expect --unique-by", "cmq expect q --count $n --unique-by /n --order-by /n"),
         ("expect --file, 200 entries", """each "- {queue: q, match: '/n == 1&'}" | tail -n 200 > expected.yaml
                                           cmq expect --file expected.yaml"""),
+        ("expect --check", "cmq expect q --count $n --check 'wc -l'"),
+        ("expect --match with *", "cmq expect q --count $n --match '/* > 0'"),
+        ("", """cmq queue create wide; echo "[$(each '{"qty":1&}' | paste -sd,)]" | cmq send wide --lines"""),
+        ("expect --match with *, a list of n", """cmq expect wide --match "/*/qty == 1$n" """),
         ("expect --consume", "cmq expect q --count $n --consume")]),
     "queues": (500, [
         ("apply", "(echo queues:; each '  q&:') > seed.yaml; cmq apply seed.yaml"),
