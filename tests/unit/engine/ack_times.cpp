@@ -110,7 +110,7 @@ TEST_SUITE("unit/engine") {
         CHECK(leader.of(3).slow_for == 31s);
     }
 
-    TEST_CASE("times of followers end with silence, removal, the term and the lead") {
+    TEST_CASE("times of followers end with silence, removal, the term and the leadership") {
         Leader leader;
         leader.run(5s, {1ms, 20ms});
         std::size_t left = 0;
