@@ -69,7 +69,9 @@ export const fullRunOnly = {
 
       test.step("the buttons of a running message");
       await tab.button("Stop").waitFor();
-      assert.equal(await tab.button("Release").count(), 1);
+      await tab.button("Release").click();
+      await tab.shows(tab.dialog, "both will run");
+      await tab.button("Cancel", tab.dialog).click();
       assert.equal(await tab.button("Delete").count(), 0);
       await tab.button("Edit message").click();
       await tab.shows(tab.dialog, "both will run");
@@ -84,7 +86,8 @@ export const fullRunOnly = {
       await other.go("/queues/stage");
       await other.button("hangs").click();
       await other.button("Stop").click();
-      await other.shows(other.dialog, "deletes the message");
+      await other.shows(other.dialog, "deletes the message", "--output-to");
+      assert.doesNotMatch(await other.dialog.innerText(), /group/);
       await other.button("Stop", other.dialog).click();
       await other.notice();
       await hasEnded(pid);
@@ -103,6 +106,9 @@ export const fullRunOnly = {
     await tab.go("/queues/orders");
     await tab.button("held").click();
     for (const name of ["Delete", "Release"]) await tab.button(name).waitFor();
+    await tab.button("Release").click();
+    assert.doesNotMatch(await tab.dialog.innerText(), /both will run/);
+    await tab.button("Cancel", tab.dialog).click();
     await withWorker(broker, "news.all --follow", async () => {
       await pidOf(broker, "hangs");
       await tab.go("/queues/news.all");
@@ -130,7 +136,7 @@ export const fullRunOnly = {
 
       test.step("the queue grows between the preview and the press");
       await tab.button("Purge").click();
-      await tab.shows(tab.dialog, "It holds 3 messages", /go on, with 2 messages/);
+      await tab.shows(tab.dialog, "It holds 3 messages", /go on, with 2 messages/, "--output-to");
       let resolve;
       const isPressed = new Promise((given) => (resolve = given));
       await tab.page.route("**/v2/index.php", (route) => isPressed.then(() => route.fallback()));
@@ -143,6 +149,10 @@ export const fullRunOnly = {
       await tab.button("Purge anyway", tab.dialog).click();
       assert.match(await tab.notice(), /about 1,004 messages.* 2 messages in flight/);
       assert.ok(isAlive(second));
+
+      test.step("Retry counts the jobs that were running at the purge");
+      await tab.button("Retry").click();
+      await tab.shows(tab.dialog, "4 jobs", "2 jobs", "both will run");
     });
     const template = "template={input} {outcome} {attempts} {may_not_have_run:json}";
     assert.deepEqual(
@@ -159,6 +169,7 @@ export const fullRunOnly = {
     await tab.go("/queues/jobs");
     await tab.button("Retry").click();
     await tab.shows(tab.dialog, "1 job", "No worker");
+    assert.doesNotMatch(await tab.dialog.innerText(), /both will run/);
     await withWorker(broker, "jobs --follow", () =>
       eventually(async () => assert.doesNotMatch(await tab.dialog.innerText(), /No worker/)),
     );
@@ -166,6 +177,44 @@ export const fullRunOnly = {
     await tab.shows(tab.dialog, "No worker");
     await tab.button("Retry", tab.dialog).click();
     assert.match(await tab.notice(), /Queued 1 job.* No worker/);
+  },
+
+  async "Stop in a FIFO queue warns of the next message of the group"(test) {
+    const broker = await test.broker();
+    await broker.shell(`cmq queue create jobs --fifo --results on
+      cmq send jobs a --group g --ticket night --detach`);
+    const tab = await test.console(broker);
+    const warns = async (within) => {
+      await tab.button("Stop", within).click();
+      await tab.shows(tab.dialog, "next message of its group");
+      await tab.button("Cancel", tab.dialog).click();
+    };
+    await withWorker(broker, "jobs --follow", async () => {
+      await pidOf(broker, "a");
+      await tab.go("/queues/jobs?ticket=night");
+      await warns(tab.card("Running jobs"));
+      await tab.button("a").click();
+      await warns(tab.card("Messages"));
+      const id = await broker.shell("cmq queue peek jobs -o 'template={id}'");
+      await tab.go(`/messages/${id}?queue=jobs`);
+      await warns(tab.card("Content"));
+    });
+  },
+
+  async "Back keeps edited text, and closes an unedited dialog"(test) {
+    const tab = await test.console(await test.broker("--queue", "orders"));
+    await tab.go("/queues/orders");
+    await tab.button("Send message").click();
+    await tab.page.goBack();
+    await tab.dialog.waitFor({ state: "detached" });
+    await tab.go("/queues/orders");
+    await tab.button("Send message").click();
+    await tab.fill({ Body: "typed" });
+    await tab.page.goBack();
+    await tab.dialog.getByRole("alert").waitFor();
+    assert.equal(await tab.field("Body", tab.dialog).inputValue(), "typed");
+    await tab.button("Discard", tab.dialog).click();
+    await tab.dialog.waitFor({ state: "detached" });
   },
 
   async "Escape keeps edited text, in any dialog"(test) {

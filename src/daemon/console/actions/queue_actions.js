@@ -188,6 +188,7 @@ const purgeableIn = (queue) => heldBy(queue) + (queue.undecidedMsgNum ?? 0);
 const runningRemark = ({ inactiveMsgNum: inFlight, results }) =>
   inFlight > 0
     ? ` Running programs go on, with ${counted(inFlight, "message")} in flight.` +
+      " With --output-to, they still feed the next stage." +
       (results ? " Their results are lost." : "")
     : "";
 

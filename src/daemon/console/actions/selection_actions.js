@@ -18,6 +18,7 @@ import { button } from "./widgets.js";
  * @property {string} label
  * @property {string} text
  * @property {(messages: Message[]) => string} [scope] Precedes the text.
+ * @property {(messages: Message[]) => string} [caveat] Follows it.
  * @property {boolean} [isDestructive]
  * @property {(rights: Rights, queue: string, message: Message) => boolean} applies
  * @property {(queue: string, messages: Message[]) => string} command
@@ -157,6 +158,10 @@ const operations = [
     text:
       "The consumer is not interrupted, but can no longer acknowledge. The attempt counts, so " +
       "the retry delay follows, or after the last attempt the dead-letter queue.",
+    caveat: (messages) =>
+      messages.some(isRunByWorker)
+        ? " A running program goes on, so if its message is delivered again, both will run."
+        : "",
     ...releasing("inflight"),
   },
   { label: "Deliver now", text: "The delay ends at once.", ...releasing("delayed") },
@@ -176,7 +181,10 @@ const operations = [
     text:
       "This deletes the message for good, and a job's outcome is cancelled. cmq receive ends its " +
       "program within about five seconds, unless that run has several messages. Other consumers " +
-      "are not interrupted.",
+      "are not interrupted. With --output-to, a program that finishes first still feeds the " +
+      "next stage.",
+    caveat: ([{ isFifo }]) =>
+      isFifo ? " The next message of its group may start before the program has ended." : "",
     isDestructive: true,
     applies: mayStop,
     command: (queue, messages) =>
@@ -232,7 +240,7 @@ export function selectionButtons(context, queue, messages, deselect) {
       openAction(context, {
         title: `${withObject(`${counted(some.length, "message")} of ${queue}`)}?`,
         confirm: label,
-        text: (operation.scope?.(some) ?? "") + text,
+        text: (operation.scope?.(some) ?? "") + text + (operation.caveat?.(some) ?? ""),
         isDestructive,
         command: () => operation.command(queue, some),
         async run(_, { signal }) {

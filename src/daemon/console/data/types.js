@@ -152,6 +152,7 @@
  * @property {Holder} [holder]
  * @property {number} [inFlightSeconds]
  * @property {boolean} [isJob] Whether its queue keeps results. The console adds this.
+ * @property {boolean} [isFifo] Whether it is in a FIFO queue. The console adds this, too.
  */
 
 /** @typedef {{consumerName: string, address: string, keyId: string, program: string}} Holder */
@@ -167,7 +168,7 @@
 /**
  * @typedef {Record<"msgId" | "bodyStart" | "outcome" | "reason", string> & {inputBase64?: string}
  *   & {job: number, attempts: number, outputCut?: boolean, stderr?: string}
- *   & {inFlightSeconds?: number}} JobResult
+ *   & {inFlightSeconds?: number, exitStatus?: number}} JobResult
  */
 
 /**

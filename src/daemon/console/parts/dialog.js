@@ -121,27 +121,28 @@ class ActionDialog {
       this.#closed.abort();
       element.remove();
     });
-    addEventListener("popstate", () => element.close(), { signal: this.#closed.signal });
+    const { signal } = this.#closed;
+    addEventListener("popstate", () => this.#guardEdits() || element.close(), { signal });
+    const onKey = (/** @type {KeyboardEvent} */ event) => {
+      if (event.key === "Escape" && !event.isComposing && this.#guardEdits()) event.preventDefault();
+    };
     // The event "cancel" would not do, since a browser lets a page refuse it only once in a row.
-    addEventListener("keydown", (event) => this.#guardEdits(event), { signal: this.#closed.signal });
+    addEventListener("keydown", onKey, { signal });
     this.#draw();
     document.body.append(element);
     element.showModal();
     void this.#preview();
   }
 
-  /**
-   * Keeps Escape from closing the dialog if it has edited text.
-   * @param {KeyboardEvent} event
-   */
-  #guardEdits(event) {
-    if (event.key !== "Escape" || event.isComposing || this.#isRunning) return;
+  /** Asks before edited text is discarded. Returns whether the dialog must stay open for that. */
+  #guardEdits() {
+    if (this.#isRunning) return false;
     const isEdited = (/** @type {Field} */ { name, type, choices }) =>
       type !== "checkbox" && !choices && this.#typed[name] !== this.#saved[name];
-    if (!this.#actions.some((action) => this.#fieldsOf(action).some(isEdited))) return;
-    event.preventDefault();
+    if (!this.#actions.some((action) => this.#fieldsOf(action).some(isEdited))) return false;
     this.#asksToDiscard = true;
     this.#draw();
+    return true;
   }
 
   #values() {

@@ -111,7 +111,8 @@ export class MessageList {
       this.#examined = examined;
       redraw();
     });
-    for (const message of found.messages) message.isJob = queue.results;
+    for (const message of found.messages)
+      Object.assign(message, { isJob: queue.results, isFifo: queue.fifo });
     const present = new Set(isNew ? [] : found.messages.map((message) => message.sequence));
     for (const set of [this.#selected, this.#opened])
       for (const sequence of set) if (!present.has(sequence)) set.delete(sequence);

@@ -9,7 +9,7 @@ import { isNamedTicket } from "./names.js";
 import { hrefWith, messageHref, numberParam, param } from "./router.js";
 import { selectionButtons } from "./selection_actions.js";
 import { pagedTable, pager, table } from "./table.js";
-import { failedIn, retryTicket } from "./ticket_actions.js";
+import { failedIn, findFailures, retryTicket } from "./ticket_actions.js";
 import { button, card, commandLine, link, none, number } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
@@ -17,9 +17,6 @@ import { button, card, commandLine, link, none, number } from "./widgets.js";
 /** @import { Context, JobResult, Message, QueueDetails, Ticket } from "./types.js" */
 
 export const ticketParams = ["ticket", "after-job"];
-const jobsPerRequest = 256;
-const requestsMax = 20;
-const failuresMax = 50;
 const inputBytesMax = 48; // The broker keeps no more of a job with its result.
 
 /** @param {Ticket} ticket @param {string} text */
@@ -93,8 +90,11 @@ const jobColumns = (queueName) => [
   { title: "Input", class: "mono wraps", cell: inputOf },
 ];
 
-/** @param {Context} context @param {string} queueName @returns {Column<JobResult>[]} */
-const runningColumns = (context, queueName) => [
+/**
+ * @param {Context} context @param {string} queueName @param {boolean} isFifo
+ * @returns {Column<JobResult>[]}
+ */
+const runningColumns = (context, queueName, isFifo) => [
   ...jobColumns(queueName),
   {
     title: "Running for",
@@ -105,7 +105,7 @@ const runningColumns = (context, queueName) => [
     title: "Actions",
     cell({ msgId }) {
       // Of a running job, only Stop is offered, which needs no more than this.
-      const message = /** @type {Message} */ ({ msgId, phase: "inflight", isJob: true });
+      const message = /** @type {Message} */ ({ msgId, phase: "inflight", isJob: true, isFifo });
       return selectionButtons(context, queueName, [message]).destructive;
     },
   },
@@ -121,24 +121,6 @@ const failureColumns = [
   },
 ];
 
-/** @param {Context} context @param {string} queueName @param {Ticket} of @param {AbortSignal} signal */
-async function findFailures({ api }, queueName, of, signal) {
-  /** @type {JobResult[]} */
-  const jobs = [];
-  let after = Math.max(numberParam("after-job"), of.collectedJobNum);
-  for (let requests = 0; requests < requestsMax && after < of.jobNum; requests++) {
-    // Jobs are asked for by number, because reading in order stops at one that is unfinished.
-    const job = Array.from({ length: jobsPerRequest }, (_, at) => after + at + 1);
-    /** @type {{resultList: JobResult[]}} */
-    const page = await api.read("ReadTicket", { queueName, ticket: of.ticket, job }, signal);
-    jobs.push(...page.resultList.filter((each) => each.outcome !== "succeeded" || each.outputCut));
-    if (jobs.splice(failuresMax).length > 0) return { jobs, next: jobs.at(-1)?.job };
-    if (jobs.length >= failedIn(of)) return { jobs };
-    after = page.resultList.at(-1)?.job ?? after + jobsPerRequest;
-  }
-  return { jobs, next: after < of.jobNum ? after : undefined };
-}
-
 export class Tickets {
   /** @type {{ticketList: Ticket[], nextSequence?: number} | ApiError | undefined} */
   #list;
@@ -149,13 +131,15 @@ export class Tickets {
   /** What `#failures` answers. Results include the output, so not every refresh reads them. */
   #search = "";
   #searchedAt = 0;
+  #isFifo = false;
 
   invalidate() {
     this.#search = "";
   }
 
   /** @param {Context} context @param {QueueDetails} queue @param {AbortSignal} signal */
-  async load(context, { queueName, results }, signal) {
+  async load(context, { queueName, results, fifo }, signal) {
+    this.#isFifo = fifo;
     if (!results || !context.rights.may("manage", queueName)) return void (this.#list = undefined);
     try {
       /** @type {{ticketList: Ticket[]}} */
@@ -169,7 +153,8 @@ export class Tickets {
       const now = Date.now();
       const changedAt = now - (open?.unchangedSeconds ?? Infinity) * 1000;
       if (search === this.#search && changedAt < this.#searchedAt) return;
-      this.#failures = open && { ...open, ...(await findFailures(context, queueName, open, signal)) };
+      const wanted = { queueName, afterJob: numberParam("after-job") };
+      this.#failures = open && { ...open, ...(await findFailures(context, open, wanted, signal)) };
       [this.#search, this.#searchedAt] = [search, now];
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
@@ -201,11 +186,11 @@ export class Tickets {
     if (this.#failures?.ticket !== param("ticket")) return undefined;
     const { ticket, jobs, next } = this.#failures;
     const [columns, running] = [jobColumns(queueName), this.#running];
+    const withStop = runningColumns(context, queueName, this.#isFifo);
     const runningCard = card(
       "Running jobs",
       { note: `${ticket} · ${count(running.length)} found` },
-      running.length > 0 &&
-        table("Running jobs", runningColumns(context, queueName), running, ({ job }) => job),
+      running.length > 0 && table("Running jobs", withStop, running, ({ job }) => job),
     );
     const failureCard = card(
       "Failed jobs",

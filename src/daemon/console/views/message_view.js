@@ -10,7 +10,7 @@ import { isMessageId, splitSubscription } from "./names.js";
 import { messageHref, param, queueHref, topicHref } from "./router.js";
 import { card, commandLine, empty, heading, link, loading } from "./widgets.js";
 
-/** @import { Context, TraceEvent, View } from "./types.js" */
+/** @import { Context, Message, TraceEvent, View } from "./types.js" */
 /** @import { Tone } from "./widgets.js" */
 
 const eventsMax = 1000;
@@ -76,12 +76,18 @@ function timeline(trace) {
   );
 }
 
-/** @param {Context} context @param {MessageSearch} search @param {boolean} isJob */
-function content(context, { found, isOver, isPartial }, isJob) {
+/** @param {Context} context @param {string} queueName @param {AbortSignal} signal */
+async function readQueueKind({ api }, queueName, signal) {
+  const { results, fifo } = await api.read("GetQueueAttributes", { queueName }, signal);
+  return { isJob: results, isFifo: fifo };
+}
+
+/** @param {Context} context @param {MessageSearch} search @param {Partial<Message>} ofQueue */
+function content(context, { found, isOver, isPartial }, ofQueue) {
   if (found) {
     const { queueName, message } = found;
     const note = [phaseBadge(message), " in ", link(queueHref(queueName), queueName)];
-    message.isJob = isJob;
+    Object.assign(message, ofQueue);
     return card("Content", { note }, messagePanel(context, queueName, message));
   }
   if (!isOver) return card("Content", {}, h("p.loading", "Searching the queues…"));
@@ -132,7 +138,7 @@ export function messageView(context, id) {
   let trace;
   /** @type {number | undefined} The time up to which events were deleted to make room. */
   let cutAt;
-  let isJob = false;
+  let ofQueue = { isJob: false, isFifo: false };
   const search = new MessageSearch(context, id);
   const title = id ? `Message ${id}` : "Trace a message";
   return {
@@ -150,7 +156,7 @@ export function messageView(context, id) {
       await search.advance(recorded, signal);
       const queueName = search.found?.queueName;
       if (queueName)
-        isJob = (await context.api.read("GetQueueAttributes", { queueName }, signal)).results;
+        ofQueue = await readQueueKind(context, queueName, signal);
       cutAt = traceList.find(({ event }) => event === "cut")?.time;
       trace = recorded;
     },
@@ -185,7 +191,7 @@ export function messageView(context, id) {
         },
         trace.length > 0 ? timeline(trace) : untraced(),
       );
-      return [head, h("div.trace", history, content(context, search, isJob))];
+      return [head, h("div.trace", history, content(context, search, ofQueue))];
     },
   };
 }
