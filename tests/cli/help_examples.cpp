@@ -109,7 +109,7 @@ Kind kind_of(const std::string& line) {
     const bool looks_on = has("cmq tail") || has("cmq events") || line == "cmq top";
     if (has("cmq serve") || looks_on || has("--follow") || watches) return Kind::endless;
     if (has("cmq verify") || has("cmq repair")) return Kind::offline;
-    return has("cmq queue create") ? Kind::creates : Kind::plain;
+    return has("cmq queue create") && !has("cmq with") ? Kind::creates : Kind::plain;
 }
 
 /// With CMQ_EXAMPLES, returns those of an earlier release (tests/releases/examples.py).
