@@ -168,8 +168,7 @@ DropCounts drops_of(Core& core, const Queue& queue, const View& view, Stamp now)
     return ledger.drops();
 }
 
-/// Covers the drops of `drops_of`, except failed jobs, which their tickets report. A ledger always
-/// has the run of its latest drop.
+/// Covers the same drops as `drops_of`. A ledger always has the run of its latest drop.
 FailureSummary failures_of(Core& core, Queue& queue, const View& view, Stamp now) {
     FailureSummary summary{queue.failed_attempts};
     if (queue.failures_from != Stamp{}) summary.counted_from = queue.failures_from;
@@ -178,8 +177,7 @@ FailureSummary failures_of(Core& core, Queue& queue, const View& view, Stamp now
         if (present.tally.undeleted < from.tally.undeleted) summary.last_drop = now;
         if (!from.ledger) return;
         for (const auto& run : from.ledger->runs)
-            if (run.reason != Ending::final_answer || from.role != QueueRole::queue)
-                summary.last_drop = std::max(summary.last_drop, std::optional(run.last));
+            summary.last_drop = std::max(summary.last_drop, std::optional(run.last));
     };
     add_drops(queue, view);
     if (auto* waiting = core.undecided(queue))

@@ -26,13 +26,25 @@ const droppedWithReason = (source) => dropsOf(source).reduce((sum, { msgNum }) =
 export const droppedBy = (source) => source.droppedMsgNum ?? droppedWithReason(source);
 
 /**
+ * Returns the time of the last drop, unless that may have been a failed job. The broker has one time
+ * for both, and a job fails no later than the last failed attempt.
+ * @param {Failures} source
+ */
+function lastDrop(source) {
+  const { lastDropTimeMs, lastFailureTimeMs = 0 } = source.failureSummary ?? {};
+  const kinds = dropsOf(source).length;
+  if (kinds === (source.dropList ?? []).length) return lastDropTimeMs;
+  return kinds > 0 && (lastDropTimeMs ?? 0) > lastFailureTimeMs ? lastDropTimeMs : undefined;
+}
+
+/**
  * Returns the time of the last drop if that is recent, and drops are not accepted; otherwise 0.
  * @param {Failures} source
  * @param {number} now
  */
-export function recentDrop({ failureSummary }, now) {
-  const { lastDropTimeMs = 0, dropsAccepted = false } = failureSummary ?? {};
-  return !dropsAccepted && now - lastDropTimeMs < recentMs ? lastDropTimeMs : 0;
+export function recentDrop(source, now) {
+  const last = lastDrop(source) ?? 0;
+  return !source.failureSummary?.dropsAccepted && now - last < recentMs ? last : 0;
 }
 
 /** @param {Failures} source @param {number} now */
@@ -85,7 +97,7 @@ export function failureCard(source, now) {
     { note: countedSince(source), tools: summary?.dropsAccepted && badge("drops are accepted") },
     facts([
       ["Dropped because of", reasons.length > 0 && reasons],
-      ["Last drop", when(summary?.lastDropTimeMs)],
+      ["Last drop", when(lastDrop(source))],
       ["Last failed attempt", when(summary?.lastFailureTimeMs)],
     ]),
   );
