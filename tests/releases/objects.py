@@ -20,6 +20,7 @@ TCP_PORT, HOOK_PORT, UNUSED_PORT, PUSH_PORT = 7802, 7898, 7899, 8000
 HOUR = 3600
 TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, JOBS_FORMAT, TENANT_FORMAT, SHARD_FORMAT = 3, 7, 9, 12, 14, 15
 LEDGER_FORMAT, SUCCESSOR_FORMAT, OUTCOME_FORMAT, FORMAT_19, FORMAT_20, FORMAT_21 = 16, 17, 18, 19, 20, 21
+FORMAT_22 = 22
 FOREVER = 2 ** 31 - 1
 TICKET, SECOND_TICKET, CLOSED_TICKET = "0123456789abcdef" * 2, "2" * 32, "c" * 32
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
@@ -81,6 +82,11 @@ def refused(api, action, **given):
     """Makes a request that must fail. Its log entry must fail again in every replay."""
     if api.signed(action, **given)["code"] == 0:
         raise RuntimeError(f"{action} {given} was not refused")
+
+
+def batch(api, action, *forms):
+    answer = api(action, entry=[urlencode(form) for form in forms])
+    assert not any(one["code"] for one in answer["entryList"]), answer
 
 
 def receive(api, queue):
@@ -703,14 +709,10 @@ def fill_entries(api, name):
     """Sends and publishes batches whose entries have their own options. A chain of links fills its queue."""
     mixed, linked, topic = (f"{name}-{suffix}" for suffix in ("mixed", "linked", "entries"))
 
-    def batch(action, *forms):
-        answer = api(action, entry=[urlencode(form) for form in forms])
-        assert not any(one["code"] for one in answer["entryList"]), answer
-
     api("CreateQueue", queueName=mixed, priorities="true")
     api("CreateQueue", queueName=linked, fifo="true", anyRange="true", maxMsgHeapNum=2)
     chain = {"queueName": linked, "msgGroup": "a"}
-    batch("BatchSendMessage",
+    batch(api, "BatchSendMessage",
           {"queueName": mixed, "msgBody": "red", "msgAttributeName.0": "colour", "msgAttributeValue.0": "red"},
           {"queueName": mixed, "msgBody": "urgent entry", "msgPriority": 9},
           {"queueName": mixed, "msgBody": "delayed", "delaySeconds": HOUR},
@@ -719,7 +721,8 @@ def fill_entries(api, name):
     api("CreateTopic", topicName=topic)
     api("Subscribe", topicName=topic, subscriptionName="tagged", protocol="queue", endpoint=mixed, filterTag=["a"])
     api("Subscribe", topicName=topic, subscriptionName="all", protocol="pull")
-    batch("BatchPublishMessage", *({"topicName": topic, "msgBody": f"entry {tag}", "msgTag.0": tag} for tag in "ab"))
+    batch(api, "BatchPublishMessage",
+          *({"topicName": topic, "msgBody": f"entry {tag}", "msgTag.0": tag} for tag in "ab"))
 
 
 def fill_labels(api, name):
@@ -807,6 +810,88 @@ def fill_guards(api, name):
             refuseLoss="true")
     refused(api, "RestoreMessages", queueName=queue, oldest="true")
     api("MoveMessages", queueName="undecided-dead", targetQueueName=f"{name}-mixed")  # skips the uncommitted message
+
+
+def fill_superseded(api, name):
+    """Supersedes a message that waits, and one in flight, which would otherwise become a dead letter."""
+    queue = f"{name}-deploys"
+    api("CreateQueue", queueName=f"{queue}-dead")
+    api("CreateQueue", queueName=queue, fifo="true", visibilityTimeout=12 * HOUR, deadLetterQueueName=f"{queue}-dead",
+        maxReceiveCount=1)
+    for body in ("running", "waiting", "latest"):
+        api("SendMessage", queueName=queue, msgBody=body, msgGroup="main")
+    older = api("PeekMessage", queueName=queue, numOfMsg=2)["msgInfoList"]
+    handle = receive(api, queue)["receiptHandle"]
+    for one in older:
+        api("CancelMessage", queueName=queue, msgId=one["msgId"], sequence=one["sequence"], supersede="true")
+    return {"superseded handle": handle}
+
+
+def fill_purged_jobs(api, name):
+    """Purges a job in its second attempt, and one that has not begun."""
+    queue = f"{name}-purged-jobs"
+    api("CreateQueue", queueName=queue, results="true", visibilityTimeout=12 * HOUR)
+    api("SendMessage", queueName=queue, ticket="purged", firstJob=1, maxAttempts=3, msgBody="attempted twice")
+    fail_next(api, queue)
+    receive(api, queue)
+    api("SendMessage", queueName=queue, ticket="purged", firstJob=2, maxAttempts=3, msgBody="waiting")
+    api("ClearQueue", queueName=queue)
+
+
+def fill_chained_publishes(api, name):
+    """Publishes a chain of entries with and without envelopes. A publish of another group continues it."""
+    topic = f"{name}-chained"
+    api("CreateTopic", topicName=topic)
+    api("Subscribe", topicName=topic, subscriptionName="all", protocol="pull", rewindAuto="true")
+    chain = {"topicName": topic, "msgGroup": "a"}
+    batch(api, "SnsPublishMessage", chain | {"msgBody": "wrapped", "linkId": "first"},
+          chain | {"msgBody": "bare", "envelope": "false", "linkId": "used", "follows": "first"})
+    api("PublishMessage", topicName=topic, msgBody="of another group", msgGroup="b", linkId="last", follows="used",
+        followsGroup="a")
+    refused(api, "PublishMessage", msgBody="out of turn", follows="first", **chain)
+
+
+def fill_automatic_history(api, name):
+    """Leaves automatic history in a queue that was created with it, and in one that had a named period."""
+    created, switched = queues_with_automatic_history(name)
+    for queue, history in ((created, {"rewindAuto": "true"}), (switched, {"rewindSeconds": HOUR})):
+        api("CreateQueue", queueName=queue, **history)
+        api("BatchSendMessage", queueName=queue, msgBody=["deleted", "waiting"])
+        api("DeleteMessage", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"])
+    api("SetQueueAttributes", queueName=switched, rewindAuto="true")
+
+
+def fill_trimmed_history(api):
+    """Makes the leader log TrimHistory, and keeps the one subscription whose history it cuts first.
+
+    The budget is up to 1 GiB. Each subscription counts a body, but the log stores it once, so 11 MiB exceed it.
+    """
+    topic, fillers, size = {"topicName": "trimmed"}, [f"filler-{at}" for at in range(99)], 1 << 20
+
+    def publish(count):
+        return [api("PublishMessage", msgBody="x" * size, **topic)["msgId"] for _ in range(count)]
+
+    def consume(subscription, ids):
+        api("DeleteMessagesById", queueName=f"trimmed.{subscription}", msgId=ids, sequence=[*range(len(ids))],
+            consume="true")
+
+    api("CreateTopic", maxMsgSize=size, **topic)
+    api("Subscribe", subscriptionName="kept", protocol="pull", rewindAuto="true", **topic)
+    extra = publish(1)  # The largest history is cut first.
+    for name in fillers:
+        api("Subscribe", subscriptionName=name, protocol="pull", rewindAuto="true", **topic)
+    shared = publish(11)
+    consume("kept", extra + shared)
+    assert count_trimmed_history(api) == 12
+    for name in fillers:
+        consume(name, shared)
+    wait_until("the history is trimmed", lambda: count_trimmed_history(api) < 12)
+    for name in fillers:
+        api("Unsubscribe", subscriptionName=name, **topic)
+
+
+def count_trimmed_history(api):
+    return api("GetSubscriptionAttributes", topicName="trimmed", subscriptionName="kept").get("rewindMsgNum", 0)
 
 
 def far_queues(name):
@@ -910,6 +995,11 @@ def fill(api, other, name, version):
         fill_watched(api, name)
         fill_new_target(api, name)
         fill_guards(api, name)
+    if version >= FORMAT_22:  # The audit records of fill_labels now also name the key that they are about.
+        kept |= fill_superseded(api, name)
+        fill_purged_jobs(api, name)
+        fill_chained_publishes(api, name)
+        fill_automatic_history(api, name)
     if version >= TENANT_FORMAT:
         fill_amazon_policies(api, name)
         kept |= fill_tenants(api, name, version)
@@ -1008,6 +1098,22 @@ def show_labels_and_reports(api, name, its):
     return answers
 
 
+def queues_with_automatic_history(name):
+    return [f"{name}-automatic", f"{name}-switched"]
+
+
+def show_targets_and_purges(api, name, its):
+    """Shows what format 22 adds, except for the members of queues, subscriptions and messages."""
+    answers = Answers()
+    for label in ("deploy", "former description", "present description"):
+        answers.ask(api, "ListAudit", "ListAudit about", namespace=f"{name}-labelled", target=label,
+                    before=its["audited"])
+    answers[f"purged tickets {name}"] = read_tickets(api, f"{name}-purged-jobs")
+    for queue in queues_with_automatic_history(name):
+        answers.ask(api, "PeekRestore", queueName=queue, oldest="true")
+    return answers
+
+
 def failure_of_waiting_schedule(api):
     return next(one["failure"] for one in api("ListSchedule")["scheduleList"] if one["scheduleName"] == "waiting")
 
@@ -1071,6 +1177,10 @@ def show(api, other, cmq, kept, version):
         answers["the schedule waits"] = failure_of_waiting_schedule(api)
         for name, its in kept.items():
             answers |= show_labels_and_reports(api, name, its)
+    if version >= FORMAT_22:
+        answers["trimmed history"] = count_trimmed_history(api)
+        for name, its in kept.items():
+            answers |= show_targets_and_purges(api, name, its)
     return answers
 
 
@@ -1189,6 +1299,21 @@ def resume_leases(api, name, its):
     return {"receives": receives, "tickets": read_tickets(api, f"{name}-reported")}
 
 
+def resume_superseded(api, name, its):
+    """Fails the superseded message, which neither returns nor becomes a dead letter."""
+    queue = f"{name}-deploys"
+    api("ChangeMessageVisibility", queueName=queue, receiptHandle=its["superseded handle"], visibilityTimeout=0)
+    wait_until("the group goes on", lambda: api("GetQueueAttributes", queueName=queue)["inactiveMsgNum"] == 0)
+    return {"delivered": drain(api, queue), "dead": drain(api, f"{queue}-dead")}
+
+
+def resume_chain(api, name):
+    """Follows a link that is used up, and the last one. Returns no ids, because they differ in a restored backup."""
+    errors = [error_of(api.signed("PublishMessage", topicName=f"{name}-chained", msgBody=f"after the link {link}",
+                                  msgGroup=group, follows=link)) for link, group in (("used", "a"), ("last", "b"))]
+    return {"errors": errors, "bodies": [one["msgBody"] for one in drain(api, f"{name}-chained.all")]}
+
+
 def resume(api, kept, version):
     """Lifts pauses and limits, and finishes jobs, from format 16 on. A restored backup gives the same answers."""
     answers = Answers()
@@ -1222,6 +1347,12 @@ def resume(api, kept, version):
         if version >= FORMAT_21:
             answers[f"leases {name}"] = resume_leases(api, name, its)
             answers[f"watched {name}"] = drain(api, f"{name}-watched.live-1")
+        if version >= FORMAT_22:
+            answers[f"superseded {name}"] = resume_superseded(api, name, its)
+            answers[f"chain {name}"] = resume_chain(api, name)
+            for queue in queues_with_automatic_history(name):
+                api("RestoreMessages", queueName=queue, oldest="true")
+                answers[f"restored {queue}"] = drain(api, queue)
     if version >= FORMAT_21:  # The run gets a new id, which differs in a restored backup.
         answers["scheduled"] = [one["msgBody"] for one in drain_waiting(api, "crowded", 2)]
     far = [far_queues(name)[1:] for name, its in kept.items() if "in outboxes" in its]

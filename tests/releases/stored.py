@@ -14,6 +14,8 @@ one, and the release's own answers. Every kind of object (objects.py) exists thr
 The cluster has three nodes. If the release has shards, it splits after the first generation, and so
 has seven: two shards and a spare. The later generations also leave messages in outboxes.
 
+From format 22 on, an archive also holds two local records of `cmq run --ticket` (run_records.py).
+
 With RELEASE-waiting in place of RELEASE, the archive has two shards whose messages wait for their
 targets (waiting_messages.py). All that the release delivers must also arrive after an upgrade.
 
@@ -36,6 +38,7 @@ sys.path.append(str(HERE.parent / "support"))
 
 import objects  # noqa: E402
 import run_batches  # noqa: E402
+import run_records  # noqa: E402
 import waiting_messages  # noqa: E402
 from broker import Broker  # noqa: E402
 from brokers import Client, PatientClient, client_for  # noqa: E402
@@ -224,6 +227,8 @@ def write_nodes(cmq):
         cmq("backup", "audited")  # only for its records in the audit log
     if version >= objects.OUTCOME_FORMAT:
         abandon_following_backup(cluster)
+    if version >= objects.FORMAT_22:  # So large a trim starts a checkpoint, and thus cannot be in the log's tail.
+        objects.fill_trimmed_history(cluster.api)
     fill("checkpointed")
     cluster.stop()
     cluster.start(*nodes)
@@ -311,6 +316,13 @@ def record_waiting(cmq):
     return {"delivered": delivered}
 
 
+def write_records(cmq, copy):
+    """Returns the release's answers about a copy of the records."""
+    run_records.fill(cmq)
+    shutil.copytree(cmq.home / run_records.FOLDER, copy.home / run_records.FOLDER)
+    return run_records.use(copy)
+
+
 def pack(archive, home, names, expected):
     (home / "expected.json").write_text(json.dumps(expected, indent=1))
     tar("--create", "--xz", "--sparse", "--hole-detection=raw", "--sort=name", "--owner=0", "--group=0",
@@ -334,7 +346,10 @@ def write(binary, archive):
         if (copy.home / "backups").exists():
             shutil.move(copy.home / "backups", home)
         expected = {"time": written, "format": version, "kept": kept, **answers}
-        pack(archive, home, [name for name in (*NODES, "backups") if (home / name).exists()], expected)
+        if version >= objects.FORMAT_22 and not is_waiting:
+            expected["records"] = write_records(cmq, copy)
+        names = (*NODES, "backups", run_records.FOLDER)
+        pack(archive, home, [name for name in names if (home / name).exists()], expected)
 
 
 def write_batches(binary, archive):

@@ -9,6 +9,7 @@ each shard alone, and in the restored backup. Later formats add steps:
     from 18  retries halted tickets, and upgrades while a continuous backup is away
     from 20  restores deleted messages
     from 21  reports on cancelled jobs, and makes room for a schedule that waits
+    from 22  fails superseded messages, restores automatic history, and continues the batches of `cmq run --ticket`
 
 Messages and certificates expire, so the wall clock is set to when the archive was written. The nodes keep their ports,
 7800 to 7899, and push to port 8000. run.py gives this file a network of its own; so does support/own_network.sh.
@@ -27,6 +28,7 @@ import pytest
 
 import objects
 import run_batches
+import run_records
 import waiting_messages
 from brokers import Client
 from needs import need, preloading
@@ -231,6 +233,11 @@ def compare_backup(cmq, expected):
     cluster.stop()
 
 
+def compare_records(cmq, expected):
+    if expected["format"] >= objects.FORMAT_22:
+        yield expected["records"], run_records.use(cmq), "records"
+
+
 def snapshots_sent(cluster):
     pages = [Client(node.ports["http"], None).request("GET", "/metrics")[1] for node in cluster.nodes.values()]
     counts = re.findall(r"(?m)^cmq_snapshots_sent_total\S* (\d+)$", "".join(pages))
@@ -300,7 +307,7 @@ def check(cmq, archive, steps):
 def test_what_a_release_stored_opens_whole(cmq, release):
     assert len(RELEASES) >= 9
     need(Path("/usr/share/zoneinfo/Europe").exists(), "tzdata")
-    check(cmq, release, [compare_nodes, compare_backup, compare_alone])
+    check(cmq, release, [compare_records, compare_nodes, compare_backup, compare_alone])
 
 
 def test_every_message_that_63365e8a_would_deliver_arrives_after_an_upgrade_or_a_restore(cmq):
