@@ -47,7 +47,7 @@ ROWS = {
     "file-10": Row("a drain of 10 lines into a file", INTO_FILE, 10, 4),
     "file-100": Row("a drain of 100 lines into a file", INTO_FILE, 100, 7),
     "file-10000": Row("a drain of 10,000 lines into a file", INTO_FILE, 10_000, 26),
-    "pipe-10": Row("a drain of 10 lines into a pipe", INTO_PIPE, 10, 6),
+    "pipe-10": Row("a drain of 10 lines into a pipe", INTO_PIPE, 10, 13),
     "pipe-100": Row("a drain of 100 lines into a pipe", INTO_PIPE, 100, 9),
     "pipe-10000": Row("a drain of 10,000 lines into a pipe", INTO_PIPE, 10_000, 31),
     "max-receives": Row("a drain of 10,000 lines with `--max-receives`, into a file", INTO_FILE, 10_000, 170, LIMITED),

@@ -206,8 +206,8 @@ TEST_SUITE("unit/flow") {
         CHECK(it.print(1).empty());
         CHECK(it.pass(9s).empty());
         CHECK(it.pass(1s) == "extend 1, extend 2");
-        CHECK(it.step(Confirmed{{1}}) == "delete 1, start 2");
-        CHECK(it.deleted().empty());
+        CHECK(it.step(Confirmed{{1}}) == "delete 1");
+        CHECK(it.deleted() == "start 2");
         CHECK(it.print(1).empty());
         CHECK(it.step(ReaderIs::gone) == "finish");
         CHECK(it.finished() == "release 2");
@@ -221,30 +221,29 @@ TEST_SUITE("unit/flow") {
         queue.attributes.fifo = true;
         WHEN("the queue is FIFO") {}
         WHEN("it is not") { queue.attributes.fifo = false; }
-        Script it({.end = End::after(4, {}), .is_paced = true}, queue);
+        Script it({.end = End::after(16, {}), .is_paced = true}, queue);
         it.pass();
-        CHECK(it.deliver(4) == "start 1");
+        CHECK(it.deliver(16) == "start 1");
         CHECK(it.print(1, {1}) == "delete 1, start 2");
-        CHECK(it.print(1, {2}) == "start 3");
-        CHECK(it.print(1, {3}) == "start 4");
-        CHECK(it.print(1, {4}) == (queue.attributes.fifo ? "" : "delete 2..4"));
-        CHECK(it.deleted() == (queue.attributes.fifo ? "delete 2..4" : ""));
+        for (std::uint64_t key = 2; key < 16; ++key)
+            CHECK(it.print(1, {key}) == "start " + std::to_string(key + 1));
+        CHECK(it.print(1, {16}) == (queue.attributes.fifo ? "" : "delete 2..16"));
+        CHECK(it.deleted() == (queue.attributes.fifo ? "delete 2..16" : ""));
         CHECK(it.deleted() == "finish");
         CHECK(it.finished() == "exit");
         CHECK(!it.error);
     }
 
     SCENARIO("gathered deletes are sent after the consumer has stopped, and after a failed one") {
-        Script it({.end = End::after(3, {}), .is_paced = true});
+        Script it({.end = End::after(16, {}), .is_paced = true});
         it.pass();
-        it.deliver(3);
-        it.print(1, {1});
-        it.print(1, {2});
+        it.deliver(16);
+        for (std::uint64_t key = 1; key < 16; ++key) it.print(1, {key});
         it.print(1);
         CHECK(it.step(Signalled{}) == "finish");
-        CHECK(it.finished() == "release 3");
+        CHECK(it.finished() == "release 16");
         CHECK(it.released().empty());
-        CHECK(it.answer<Deleted, Delete>(fail(Code::unknown_outcome, "")) == "delete 2");
+        CHECK(it.answer<Deleted, Delete>(fail(Code::unknown_outcome, "")) == "delete 2..15");
         CHECK(it.deleted() == "exit");
         CHECK(it.state().holding.undeleted == 1);
     }

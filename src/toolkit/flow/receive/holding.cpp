@@ -88,12 +88,14 @@ bool may_be_fifo(const State& state) { return !state.queue || state.queue->attri
 /// Sends the deletes that are due. Without a window they use the slot's own connection, unless they
 /// would keep the slot from feeding its pipe. They then gather behind the delete that is under way.
 /// The last ones of a batch do not wait, except in a FIFO queue: a crash there must not bring back
-/// a message whose successor is gone.
+/// a message whose successor is gone. A consumer with less than a full batch keeps to its own
+/// connection, because on a local network a second one costs more than the waits.
 void send_deletes(State& state) {
     auto& holding = state.holding;
     const auto& slot = state.slots.front();
     const bool has_window = state.prefetch.window > 1;
-    const bool feeds_pipe = state.rules.is_paced && load(state, slot) > slot.count(Phase::settling);
+    const bool feeds_pipe = state.rules.is_paced && state.table.added() >= batch_max &&
+                            load(state, slot) > slot.count(Phase::settling);
     const bool gathers = !has_window && state.rules.is_paced && (feeds_pipe || may_be_fifo(state));
     if (gathers && holding.deletes > 0) return;
     const auto keys = std::exchange(holding.due, {});

@@ -72,6 +72,8 @@ public:
     Steady next_turn() const { return turns_.empty() ? Steady::max() : turns_.begin()->first; }
 
     bool is_empty() const { return held_.empty(); }
+    /// Returns how many messages the table has ever held.
+    std::uint64_t added() const { return next_key_ - 1; }
     std::size_t body_bytes() const { return body_bytes_; }
     /// Returns how many entries were looked at so far. Tests bound the machine's work with it.
     std::uint64_t visits() const { return visits_; }
