@@ -85,16 +85,23 @@ void stop_at_kept_message(State& state) {
 /// Returns true, too, while the queue's settings are unknown.
 bool may_be_fifo(const State& state) { return !state.queue || state.queue->attributes.fifo; }
 
+/// Returns whether a second connection for deletes saves more than it costs on a local network. It
+/// does not for less than a full batch, nor for bodies of which an answer holds less than that.
+bool needs_second_connection(const State& state) {
+    const std::size_t held = load(state, state.slots.front());
+    return state.table.added() >= batch_max &&
+           state.table.body_bytes() * batch_max <= held * broker::answer_bytes_max;
+}
+
 /// Sends the deletes that are due. Without a window they use the slot's own connection, unless they
 /// would keep the slot from feeding its pipe. They then gather behind the delete that is under way.
 /// The last ones of a batch do not wait, except in a FIFO queue: a crash there must not bring back
-/// a message whose successor is gone. A consumer with less than a full batch keeps to its own
-/// connection, because on a local network a second one costs more than the waits.
+/// a message whose successor is gone.
 void send_deletes(State& state) {
     auto& holding = state.holding;
     const auto& slot = state.slots.front();
     const bool has_window = state.prefetch.window > 1;
-    const bool feeds_pipe = state.rules.is_paced && state.table.added() >= batch_max &&
+    const bool feeds_pipe = state.rules.is_paced && needs_second_connection(state) &&
                             load(state, slot) > slot.count(Phase::settling);
     const bool gathers = !has_window && state.rules.is_paced && (feeds_pipe || may_be_fifo(state));
     if (gathers && holding.deletes > 0) return;
