@@ -71,11 +71,11 @@ function queueColumns({ api, rates }) {
       title: "Queue",
       class: "name",
       sortBy: (queue) => queue.queueName,
-      cell: ({ queueName, takesDeadLetters, paused, failureSummary }) => [
+      cell: ({ queueName, takesDeadLetters, paused, failureSummary, dropList }) => [
         link(queueHref(queueName), queueName),
         paused && [" ", badge("paused", "warning")],
         takesDeadLetters && [" ", h("span.wide", badge("dead letters"))],
-        dropBadge({ failureSummary }, api.now()),
+        dropBadge({ failureSummary, dropList }, api.now()),
       ],
     },
     counter("Ready", (queue) => queue.activeMsgNum),
